@@ -19,11 +19,11 @@ from holdfast.core.disruption.gate import Action
 from holdfast.core.disruption.overdue import OVERDUE_SECONDS
 from holdfast.core.framework import inboxes
 from holdfast.core.framework.config import Framework
-from holdfast.core.framework.guard import claims_of
+from holdfast.core.framework.guard import exclusive_names
 from holdfast.core.framework.inboxes import QUIET_SECONDS
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.framework.service import HostedService
-from holdfast.core.framework.shared_names import StoredClashes
+from holdfast.core.framework.shared_names import NameClashes
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.offers.revive import subscribed_roles
 from holdfast.core.plans import waiters
@@ -167,8 +167,8 @@ class Rechecked(TracedFramework):
         assert not list(self._given), "the twin needed fewer ids"
         self._compare_pictures(now)
         _compare_indexes(_core(self).ledger)
-        assert now - _service(self).stepped < inboxes.STEP_SECONDS, "the service is forgotten"
-        if _service(self).stepped == now:
+        assert now - _service(self).last_step_at < inboxes.STEP_SECONDS, "the service is forgotten"
+        if _service(self).last_step_at == now:
             compare_watchers(_core(self), now)
         return effects
 
@@ -319,7 +319,7 @@ class Sliced(TracedFramework):
         if self.unfinished:
             self.world.seen.add("a step that leaves work")
         for service in self._services.values():
-            if service.stepped == now:
+            if service.last_step_at == now:
                 compare_watchers(service.core, now)
         _compare_services(self, now)
         return effects
@@ -329,7 +329,7 @@ class Sliced(TracedFramework):
         super()._carry_out(service, effects)
         if service.ledger.deployed != self._deployed.get(service.name):
             self._deployed[service.name] = service.ledger.deployed
-            deploy = all_plans(service.core._parts.coordinator.situation(service.stepped))[0]
+            deploy = all_plans(service.core._parts.coordinator.situation(service.last_step_at))[0]
             _same("deployed", Status.COMPLETE, deploy.status)
 
 
@@ -342,32 +342,40 @@ def _compare_services(framework: FrameworkScheduler, now: float) -> None:
     _same("roles", framework.roles, tuple(sorted(by_role)))
     wanted = chain(*(roles[name] for name, each in kept.items() if not each.core.suppressed))
     _same("suppressed", framework.suppressed_roles, tuple(sorted(by_role.keys() - set(wanted))))
-    _same("growing", kept.growing, {name for name, each in kept.items() if each.grows})
-    _same("going", kept.going, {n for n, each in kept.items() if each.ledger.uninstalling})
-    _same("copying", kept.copying, {n for n, s in kept.items() if s.ledger.index.restoring})
+    _same(
+        "growing",
+        kept.in_first_deployment,
+        {name for name, each in kept.items() if each.is_in_first_deployment},
+    )
+    _same("going", kept.uninstalling, {n for n, each in kept.items() if each.ledger.uninstalling})
+    _same("copying", kept.restoring, {n for n, s in kept.items() if s.ledger.index.restoring})
     _same("hosted", view.hosted, {name: each.hosted for name, each in kept.items() if each.hosted})
-    _same("held", view.held, set(filter(framework._discipline.holds, kept)))
+    _same("held", view.held, set(filter(framework._discipline.must_wait, kept)))
     _same("services", list(view.services), list(kept))
-    fresh = StoredClashes(framework._hosting._clashes._domains)
-    fresh.take({name: each.ledger.service for name, each in kept.items()})
+    fresh = NameClashes(framework._hosting._clashes._domains)
+    fresh.update({name: each.ledger.service for name, each in kept.items()})
     _same("clashes", framework._hosting._clashes.by_service, fresh.by_service)
     for name, each in kept.items():
         _same("moment of the view", view.services[name].at, each.view(now).at)
         if framework._start is None:  # the only service gets all events
             _compare_recipients(framework._inboxes._recipients, name, each)
-        claims = claims_of(each.ledger.service, roles[name])
-        _same("claims", kept._noted[name].claims, claims)
-        assert framework.unfinished or now - each.stepped < QUIET_SECONDS, f"{name} is forgotten"
+        claims = exclusive_names(each.ledger.service, roles[name])
+        _same("claims", kept._summaries[name].exclusive_names, claims)
+        assert framework.unfinished or now - each.last_step_at < QUIET_SECONDS, (
+            f"{name} is forgotten"
+        )
 
 
 def _compare_recipients(recipients: Any, name: str, service: Any) -> None:
     index, parts = service.ledger.index, service.core._parts
     for agent_id in (*index.agents(), *parts.unreachable._offered_at):
-        assert name in recipients.of_agent(agent_id), f"{name} would not hear of {agent_id}"
+        assert name in recipients.concerned_by_agent(agent_id), (
+            f"{name} would not hear of {agent_id}"
+        )
     for offer_id in parts.offers._made_after:
-        _same("holder of an offer", recipients.of_offer(offer_id), name)
+        _same("holder of an offer", recipients.holder_of_offer(offer_id), name)
     for id_ in index.volumes:
-        assert name in recipients._may_have({id_}), f"{name} would not hear of {id_}"
+        assert name in recipients._possible_owners({id_}), f"{name} would not hear of {id_}"
 
 
 def _on(pods: Any, agent_id: str) -> Sequence[str]:
@@ -408,8 +416,8 @@ class Slices(Part):
         patch.setattr(tracker, "SLICE", 1)
         patch.setattr(timed_reconciliation, "SLICE", 1)
         patch.setattr(assessment, "FEW", 0)
-        patch.setattr(inboxes, "FEW", 1)
-        patch.setattr(inboxes, "MOST_WORK", 1)
+        patch.setattr(inboxes, "FEW_SERVICES", 1)
+        patch.setattr(inboxes, "MAX_WORK", 1)
         patch.setattr(policy, "MOST_REPLACED", 1)
 
     def close(self) -> None:

@@ -276,10 +276,10 @@ def test_a_step_that_takes_an_offer_back_does_not_lag():
     world.step()
     assert world.scheduler.may_lag
     decline = ef.Decline(("offer",), 1.0)
-    world.scheduler._out.call(decline, "db")
+    world.scheduler._outbox.add_call(decline, "db")
     for number in range(MOST_LAGGING - 1):  # the failure is told as late as can be
         world.step()
-        world.scheduler._out.call(ef.Kill(str(number), None), "db")
+        world.scheduler._outbox.add_call(ef.Kill(str(number), None), "db")
     world.step()
     effects = world.step(ev.CallFailed(decline, "no answer", sent=True))
     assert decline in effects

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from holdfast.core.framework.config import framework_of
-from holdfast.core.framework.load import _definition
+from holdfast.core.framework.load import _initial_definition
 from holdfast.daemon.own_definition import OwnDefinition
 from holdfast.daemon.service_folders import _service
 from holdfast.daemon.settings import read_settings
@@ -54,7 +54,10 @@ def test_a_mistake_stops_a_new_definition_but_no_service_that_exists(pod, words,
     own = OwnDefinition(tmp_path / "svc.yml", {}, read_settings({}), warnings.append)
     assert any(words in each.message for each in warnings)
     framework = framework_of(own.service)
-    stored, rebuilt = _definition(None, sent, framework), _service(tmp_path, framework, print)[1]
+    stored, rebuilt = (
+        _initial_definition(None, sent, framework),
+        _service(tmp_path, framework, print)[1],
+    )
     assert stored.pods == rebuilt.pods == own.service.pods
 
     for update_add_or_first_start in (sent.read, lambda: sent.spec("p"), own.require_valid_as_new):

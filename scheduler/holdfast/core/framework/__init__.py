@@ -1,5 +1,9 @@
-"""Decides for a framework, with one service or many: a core for each, and the end of all.
+"""Runs all services of one Mesos framework, and uninstalls the framework.
 
-The engine calls `scheduler`, which hands each service the events that concern it. What is to become
-of a service is not decided here but by its core, which knows nothing of the others.
+A framework has either a single service, whose svc.yml is given when the scheduler starts, or many
+services, which operators add and remove. Each service has its own *core* (`core/core.py`), which
+makes all decisions for that service and knows nothing of the other services.
+
+The engine, which does the input and output, calls `FrameworkScheduler` in `scheduler.py`. That
+class passes each event to the services that the event concerns, and merges their writes and calls.
 """

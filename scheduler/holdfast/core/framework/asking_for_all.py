@@ -1,44 +1,76 @@
-"""Lets one service ask for all tasks in place of all: the master's answer covers each service."""
+"""Keeps the services of a framework from each sending the same implicit reconciliation.
+
+An implicit reconciliation is a RECONCILE call without tasks. The master answers with the status of
+every task of the framework, so one call serves all services. But each service decides on its own
+when to reconcile: after each subscription, and then periodically. This module drops the redundant
+calls. `cores.py` asks it about each service's first call, and `outbox.py` about every call.
+"""
 
 from holdfast.core import effects as ef
-from holdfast.core.framework.inboxes import FEW
+from holdfast.core.framework.inboxes import FEW_SERVICES
 from holdfast.core.framework.service import HostedService
-from holdfast.core.framework.services import Services
+from holdfast.core.framework.services import HostedServices
 from holdfast.core.framework.strays import StrayTasks
 
 FOR_ALL = ef.Reconcile(())
-"""The question for all tasks of the framework."""
+"""The RECONCILE call without tasks, which asks for all tasks of the framework."""
 
 
-class AskingForAll:
-    def __init__(self, services: Services, strays: StrayTasks, period: float) -> None:
-        self._services, self._strays, self._period = services, strays, period
-        self._asked: float | None = None
-        """When the master was last asked in this subscription."""
-        self.yet_to_ask: set[str] = set()
-        """The services whose first question in this subscription is still to come."""
+class ImplicitReconciliation:
+    """The filter for the implicit reconciliations that the services want to send."""
 
-    def subscribed(self) -> None:
-        self._asked, self.yet_to_ask = None, set(self._services)
+    def __init__(self, services: HostedServices, strays: StrayTasks, period_seconds: float) -> None:
+        self._services = services
+        self._strays = strays
+        """The reported tasks that belong to no service."""
+        self._period_seconds = period_seconds
+        """The time between two periodic reconciliations."""
+        self._last_sent_at: float | None = None
+        """When the last call was sent. None if this subscription has none yet, or it has failed."""
+        self._services_yet_to_ask: set[str] = set()
+        """The services that have not made their first call in this subscription."""
 
-    def without_repetition(self, name: str, effects: list[ef.Effect]) -> list[ef.Effect]:
-        """Leave out the first question of the service, if another service has asked already."""
-        if name not in self.yet_to_ask or FOR_ALL not in effects:
+    def on_subscribed(self) -> None:
+        self._last_sent_at = None
+        self._services_yet_to_ask = set(self._services)
+
+    def on_service_removed(self, name: str) -> None:
+        self._services_yet_to_ask.discard(name)
+
+    def drop_redundant_first_call(self, name: str, effects: list[ef.Effect]) -> list[ef.Effect]:
+        """Return the effects of the service `name`, perhaps without the implicit reconciliation.
+
+        The service's first call of a subscription is dropped if another service has sent one.
+        """
+        if name not in self._services_yet_to_ask or FOR_ALL not in effects:
             return effects
-        self.yet_to_ask.remove(name)
-        return [each for each in effects if self._asked is None or each != FOR_ALL]
+        self._services_yet_to_ask.remove(name)
+        if self._last_sent_at is None:
+            return effects
+        return [effect for effect in effects if effect != FOR_ALL]
 
-    def sends(self, service: HostedService) -> bool:
-        """Of many services only one asks in a period, unless a stray task may be a new one's."""
-        is_due = self._asked is None or service.stepped - self._asked >= self._period
-        if is_due or len(self._services) <= FEW or self._strays.may_belong_to(service.ledger):
-            self._asked = service.stepped
+    def try_register_call(self, service: HostedService) -> bool:
+        """Return whether the service's call may be sent. If so, record it as sent.
+
+        With few services every call is sent. With many, one call in each period is enough. The
+        exception is a service to which a stray task may belong: the task's status may have arrived
+        before the service was added, so the service needs that status again.
+        """
+        now = service.last_step_at
+        is_due = self._last_sent_at is None or now - self._last_sent_at >= self._period_seconds
+        has_few_services = len(self._services) <= FEW_SERVICES
+        if is_due or has_few_services or self._strays.may_belong_to(service.ledger):
+            self._last_sent_at = now
             return True
         return False
 
-    def failed(self) -> list[str]:
-        """The question has failed. Return the services that wait for its answer."""
-        waiting = [n for n, its in self._services.ledgers.items() if its.observed.unrecorded.asks]
-        if waiting:
-            self._asked = None
-        return waiting
+    def on_call_failed(self) -> list[str]:
+        """Return the services that wait for the answer to the failed call, and allow a new call."""
+        waiting_services = [
+            name
+            for name, ledger in self._services.ledgers.items()
+            if ledger.observed.unrecorded.asks
+        ]
+        if waiting_services:
+            self._last_sent_at = None
+        return waiting_services

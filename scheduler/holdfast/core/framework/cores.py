@@ -1,4 +1,10 @@
-"""Steps the cores of all services, gives them commands, and collects their effects."""
+"""Runs the cores of all services: passes commands to them, steps them, and collects their effects.
+
+Each service has a *core*, which makes the decisions for that service. In one *step* a core takes
+the events in its inbox and returns *effects*: writes to ZooKeeper, calls to Mesos, replies and log
+lines. `FrameworkScheduler` and `ServiceHosting` run the cores only through this module, so that the
+framework's summaries of each service are refreshed after every step.
+"""
 
 from collections.abc import Iterable, Sequence
 
@@ -7,112 +13,137 @@ from holdfast.core import events as ev
 from holdfast.core import orders as od
 from holdfast.core.drills.runner import DrillRunner
 from holdfast.core.errors import Outcome
-from holdfast.core.framework.asking_for_all import AskingForAll
-from holdfast.core.framework.guard import (
-    kept_for_others,
-)
+from holdfast.core.framework.asking_for_all import ImplicitReconciliation
+from holdfast.core.framework.guard import why_command_harms_others
 from holdfast.core.framework.inboxes import Inboxes
 from holdfast.core.framework.outbox import FrameworkOutbox
 from holdfast.core.framework.record_checks import RecordChecks
 from holdfast.core.framework.service import HostedService
-from holdfast.core.framework.services import Services
+from holdfast.core.framework.services import HostedServices
 from holdfast.core.tasks.echo import Echo
 from holdfast.mesos.parse import parse_version
 from holdfast.mesos.versions import Version
 
 
-class Cores:
+class CoreRunner:
+    """The driver of all cores. It also keeps the latest events that a new core must receive."""
+
     def __init__(
         self,
-        services: Services,
+        services: HostedServices,
         inboxes: Inboxes,
-        out: FrameworkOutbox,
+        outbox: FrameworkOutbox,
         drills: DrillRunner,
         echo: Echo,
-        for_all: AskingForAll,
+        implicit_reconciliation: ImplicitReconciliation,
     ) -> None:
-        self._services, self._inboxes, self._out = services, inboxes, out
-        self._drills, self._echo, self._for_all = drills, echo, for_all
+        self._services = services
+        self._inboxes = inboxes
+        self._outbox = outbox
+        self._drills = drills
+        """Runs drills: failures that an operator causes on purpose, to test a service."""
+        self._echo = echo
+        """Tracks up to what time each service has processed all status updates of the master."""
+        self._implicit_reconciliation = implicit_reconciliation
         self.subscription: ev.Subscribed | None = None
-        self.shortage: ev.ShortageChanged | None = None
-        self.deactivated: ev.AgentsDeactivated | None = None
-        self.backlog: ev.Backlog | None = None
-        self.checks = RecordChecks()
-        self.withdrawing = False
-        """Whether a core of this step has given up a launch that may still arrive."""
+        """The event that began the current subscription. None while there is no subscription."""
+        self.last_shortage: ev.ShortageChanged | None = None
+        """The last event about the secrets and certificates that the scheduler can deliver."""
+        self.last_deactivation: ev.AgentsDeactivated | None = None
+        """The last event about the agents that are deactivated in Mesos."""
+        self.last_backlog: ev.Backlog | None = None
+        """The last period in which events of the master waited unread."""
+        self.record_checks = RecordChecks()
+        """Which services have yet to check their records against Mesos."""
+        self.has_pending_failed_calls = False
+        """Whether a core that ran in this step has a failed ACCEPT that may still reach the master.
+        The framework resets this before each step."""
 
     @property
     def master_version(self) -> Version:
-        """The version of the leading master. It is unknown without a subscription."""
+        """The version of the leading master. It is empty while there is no subscription."""
         return parse_version(self.subscription.master.version) if self.subscription else ()
 
-    def known(self) -> list[ev.Event]:
-        """Return the events that a new core has missed."""
-        last = (self.backlog, self.shortage, self.deactivated, self.subscription)
-        return [event for event in last if event is not None]
+    def events_for_new_core(self) -> list[ev.Event]:
+        """Return the earlier events that are still in force, and that a new core has missed."""
+        events = (self.last_backlog, self.last_shortage, self.last_deactivation, self.subscription)
+        return [event for event in events if event is not None]
 
     def add(self, service: HostedService) -> None:
+        """Register a service, and schedule its next step."""
         self._services.add(service)
-        self.checks.begin([service.name])
-        self._inboxes.note(service)
+        self.record_checks.mark_unconfirmed([service.name])
+        self._inboxes.schedule_next_step(service)
 
     def remove(self, name: str) -> None:
+        """Forget a service that has been uninstalled."""
         self._services.remove(name)
         self._inboxes.forget(name)
         self._echo.caught_up(name)
-        self._for_all.yet_to_ask.discard(name)
-        self.checks.forget(name)
+        self._implicit_reconciliation.on_service_removed(name)
+        self.record_checks.forget(name)
         self._drills.forget(name)
 
-    def command(self, command: od.Command, now: float) -> None:
+    def on_command(self, command: od.Command, now: float) -> None:
+        """Refuse an operator's command, or pass it to the component that carries it out."""
         service = self._services.get(command.service)
-        if (refused := self._refusal(command)) is not None:
-            self._out.refuse(command, refused)
+        reason = self._why_refused(command)
+        if reason is not None:
+            self._outbox.refuse(command, reason)
         elif service is None:
             text = f"there is no service {command.service!r}; nothing was changed"
-            self._out.refuse(command, text, Outcome.NOT_FOUND)
+            self._outbox.refuse(command, text, Outcome.NOT_FOUND)
         elif isinstance(command, od.SetLeader):
-            self.carry_out(service, service.set_leader(command, now))
-            self._inboxes.put(service.name, ev.Tick(), at_once=True)  # stored before its answer
+            self.collect_effects(service, service.set_leader(command, now))
+            # Force a step of the service, so that the change is stored before the reply is sent.
+            self._inboxes.put(service.name, ev.Tick(), urgent=True)
         elif isinstance(command, od.DrillCommand):
             self._drills.take(command)
         else:
-            self._inboxes.put(service.name, command, at_once=True)
+            self._inboxes.put(service.name, command, urgent=True)
 
-    def _refusal(self, command: od.Command) -> str | None:
-        """Return a reason against the command that its core cannot know."""
-        signer = self.shortage.shortage.signer if self.shortage else None
-        refused = kept_for_others(self._services.ledgers, command, signer)
-        if refused is None and (service := self._services.get(command.service)) is not None:
-            return service.refusal(command) or self._drills.refusal(command)
-        return refused
+    def _why_refused(self, command: od.Command) -> str | None:
+        """Return a reason against the command that the service's core cannot know, or None."""
+        signer = self.last_shortage.shortage.signer if self.last_shortage else None
+        reason = why_command_harms_others(self._services.ledgers, command, signer)
+        if reason is not None:
+            return reason
+        service = self._services.get(command.service)
+        if service is None:
+            return None
+        return service.why_move_refused(command) or self._drills.refusal(command)
 
-    def step(self, service: HostedService, inbox: Sequence[ev.Event], now: float) -> None:
-        if self.backlog is not None and self.backlog.until > service.stepped:
-            inbox = [self.backlog, *inbox]
+    def step(self, service: HostedService, events: Sequence[ev.Event], now: float) -> None:
+        """Let the service take one step with `events`, which must be all events in its inbox."""
+        backlog = self.last_backlog
+        if backlog is not None and backlog.until > service.last_step_at:
+            events = [backlog, *events]
         self._echo.caught_up(service.name)
-        service.core.refuse_deferred(self._refusal)
-        effects = list(service.step(inbox, now))
-        self.checks.note(service.name, service.ledger.observed.unrecorded)
-        self.carry_out(service, self._for_all.without_repetition(service.name, effects))
+        # Other services may have changed while a command waited in the core. So check it again.
+        service.core.refuse_deferred(self._why_refused)
+        effects = list(service.step(events, now))
+        self.record_checks.update(service.name, service.ledger.observed.unrecorded)
+        effects = self._implicit_reconciliation.drop_redundant_first_call(service.name, effects)
+        self.collect_effects(service, effects)
 
-    def catch_up(self, service: HostedService, now: float) -> None:
-        """Give the service the events that wait for it, before anything else is done with it."""
+    def process_inbox(self, service: HostedService, now: float) -> None:
+        """Step the service immediately if events wait in its inbox."""
         if self._inboxes.has_events(service.name):
             self.step(service, self._inboxes.take(service.name), now)
 
-    def carry_out(self, service: HostedService, effects: Iterable[ef.Effect]) -> None:
-        """Take on what a service wants done, and note what has become of it."""
-        self._out.add(service, effects)
-        self.withdrawing |= service.core.withdrawing
-        self._services.note(service)
-        self._inboxes.note(service)
+    def collect_effects(self, service: HostedService, effects: Iterable[ef.Effect]) -> None:
+        """Put the service's effects into the outbox, and refresh the summaries of the service."""
+        self._outbox.add(service, effects)
+        self.has_pending_failed_calls |= service.core.withdrawing
+        self._services.refresh(service)
+        self._inboxes.schedule_next_step(service)
 
     def run_drills(self, now: float) -> None:
-        for name, effects, is_touched in list(self._drills.step(now)):
+        """Advance the drills, and step each service whose core a drill has changed."""
+        for name, effects, needs_step in list(self._drills.step(now)):
             service = self._services[name]
-            if self.subscription is None:
-                effects = [each for each in effects if not isinstance(each, ef.TellExecutor)]
-            self.carry_out(service, effects)
-            if is_touched:
+            if self.subscription is None:  # messages to executors need a subscription
+                effects = [effect for effect in effects if not isinstance(effect, ef.TellExecutor)]
+            self.collect_effects(service, effects)
+            if needs_step:
                 self.step(service, self._inboxes.take(name), now)

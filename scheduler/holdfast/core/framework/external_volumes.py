@@ -1,11 +1,18 @@
-"""Keeps a service from taking an external volume that another service has not left yet.
+"""Keeps a service from taking an external volume to which another service may still write.
 
-Each core waits only for the writers in its own records, so the definition is refused instead. Two
-definitions that both name a volume share it on purpose, which gets a warning. A volume with an
-exact name must say that it is `shared`.
+An *external volume* belongs to a Docker or CSI driver, and any agent can mount it. Two writers can
+destroy its data. Before a service starts a task, it waits for earlier writers, but it knows only
+the writers in its own records. So the framework refuses a definition (a svc.yml) that names a
+volume which another service is still leaving, by an update or an uninstall.
+
+If the current definitions of two services both name a volume, they share it on purpose, and the
+operator gets a warning. A volume that svc.yml gives an exact name must also be marked as `shared`.
+
+A volume is *fenced* if svc.yml says that its storage cuts off an earlier writer. A *retired*
+reservation is one that its instance has left, as after a replacement. Its tasks may still run.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from holdfast.core.records.pods import Pod, Retired, Task
@@ -23,121 +30,151 @@ from holdfast.service.model import Goal, ServiceSpec
 
 
 @dataclass(frozen=True, slots=True)
-class _WithTarget:
-    """The tasks of one service with the definition of another, which may deny `fenced`."""
+class _RecordsWithNewDefinition:
+    """The records of an existing service, combined with the new definition of another service.
+
+    A volume counts as fenced only if the new definition does not deny that either.
+    """
 
     service: ServiceSpec
+    """The new definition."""
     configs: Mapping[str, ServiceSpec]
+    """The stored definitions of the existing service, by config id."""
     pods: Mapping[str, Pod]
+    """The instances of the existing service, by name."""
     retired: Mapping[str, Retired]
+    """The retired reservations of the existing service, by id."""
 
 
 def sharing_warning(spec: ServiceSpec, services: Mapping[str, StoredService]) -> str | None:
-    """Return a warning if the definition of another service names a volume of this one."""
+    """Return a warning if another service's definition names a volume of `spec`, or else None."""
     if not any(pod.external_volumes for pod in spec.pods):
         return None
-    return shared_with_others(spec, _others(spec, services))
-
-
-def _others(spec: ServiceSpec, services: Mapping[str, StoredService]) -> Iterator[ServiceSpec]:
-    staying = (its.service for its in services.values() if its.uninstalling is None)
-    return (other for other in staying if other.name != spec.name)
+    return shared_with_others(spec, _other_definitions(spec, services))
 
 
 def still_written(spec: ServiceSpec, services: Mapping[str, StoredService]) -> str | None:
-    """Return why the definition must wait for tasks of other services; None if it need not.
+    """Return why `spec` is refused as a second writer of a volume, or None if it is no such writer.
 
-    Volumes that the service has already do not block its updates, unless they are for one writer.
+    `services` are the existing services by name. A volume that the service has already does not
+    block the service's update, unless the volume allows only one writer.
     """
-    wanted = _named(spec)
-    found = list(taken_by_others(spec, _others(spec, services))) if wanted else []
+    wanted_volumes = _writable_volumes_of(spec)
+    conflicts: list[str] = []
+    if wanted_volumes:
+        conflicts += taken_by_others(spec, _other_definitions(spec, services))
     if spec.name in services:
-        wanted -= _named(services[spec.name].service)
-    found += [
-        text
-        for name, its in services.items()
-        if wanted and name != spec.name and has_external_volumes(its)
-        for text in _writers(its, spec, wanted)
-    ]
-    if not found:
+        wanted_volumes -= _writable_volumes_of(services[spec.name].service)
+    if wanted_volumes:
+        for name, other in services.items():
+            if name != spec.name and has_external_volumes(other):
+                conflicts += _describe_writers(other, spec, wanted_volumes)
+    if not conflicts:
         return None
-    more = f" ({len(found) - 1} more instances block it, too)" if len(found) > 1 else ""
+    more = f" ({len(conflicts) - 1} more instances block it, too)" if len(conflicts) > 1 else ""
     return (
-        f"{spec.name} would be a second writer, which could destroy the data{more}: {found[0]}."
+        f"{spec.name} would be a second writer, which could destroy the data{more}: {conflicts[0]}."
         " Then repeat this command. Nothing was changed"
     )
 
 
-def _named(spec: ServiceSpec) -> set[str]:
-    """Return the external volumes that the instances of a definition can write to."""
-    return {
-        name
-        for pod in spec.pods
-        for index in range(pod.count if pod.external_volumes else 0)
-        for name in writable_volumes(spec.name, pod, index)
-    }
+def _other_definitions(
+    spec: ServiceSpec, services: Mapping[str, StoredService]
+) -> Iterator[ServiceSpec]:
+    """Yield the definition of each other service that is not being uninstalled."""
+    for other in services.values():
+        if other.uninstalling is None and other.service.name != spec.name:
+            yield other.service
 
 
-def _writers(its: StoredService, spec: ServiceSpec, wanted: set[str]) -> Iterator[str]:
-    """Describe each instance that may write to a wanted volume that it is meant to leave."""
-    with_target = _WithTarget(spec, its.configs, its.pods, its.retired)
-    shared = _named(its.service) if its.uninstalling is None else set()
+def _writable_volumes_of(spec: ServiceSpec) -> set[str]:
+    """Return the names of the external volumes that the instances of a definition can write to."""
+    names: set[str] = set()
+    for pod in spec.pods:
+        if pod.external_volumes:
+            for index in range(pod.count):
+                names.update(writable_volumes(spec.name, pod, index))
+    return names
 
-    def written(pod: Pod, task: Task) -> set[str]:
-        return wanted & (
-            unfenced_volumes(its, pod, task) | unfenced_volumes(with_target, pod, task)
-        )
 
-    holders: list[tuple[Pod, Retired | None]] = [(pod, None) for pod in its.pods.values()]
-    holders += [(left.former, left) for left in its.retired.values()]
-    for pod, left in holders:
+def _describe_writers(
+    other: StoredService, new_spec: ServiceSpec, wanted_volumes: set[str]
+) -> Iterator[str]:
+    """Yield a message for each instance of `other` that may write to a volume it should leave."""
+    combined = _RecordsWithNewDefinition(new_spec, other.configs, other.pods, other.retired)
+    # The volumes that the other service's definition still names are shared on purpose.
+    shared_volumes = _writable_volumes_of(other.service) if other.uninstalling is None else set()
+    at_url = f"at the URL that ends with /v1/service/{service_key(other.service.name)}"
+
+    def wanted_volumes_written_by(pod: Pod, tasks: Iterable[Task]) -> set[str]:
+        volumes: set[str] = set()
+        for task in tasks:
+            volumes |= unfenced_volumes(other, pod, task) | unfenced_volumes(combined, pod, task)
+        return volumes & wanted_volumes
+
+    instances: list[tuple[Pod, Retired | None]] = [(pod, None) for pod in other.pods.values()]
+    instances += [(retired.former, retired) for retired in other.retired.values()]
+    for pod, retired in instances:
         if pod.reservation is None:
             continue
         host = pod.reservation.hostname
-        who = f"{'the former ' if left else ''}{pod.name} of {its.service.name}"
-        allowed = shared if left is None else set()
-        at = f"at the URL that ends with /v1/service/{service_key(its.service.name)}"
-        volumes = {name for task in pod.tasks for name in written(pod, task)} - allowed
-        if volumes and (mounted := left_mounted(its, pod)):
-            advice = after_unmount(host, f"{_confirmation(its, pod, host, left)}, {at}")
-            yield f"in {its.service.name}, {mounted}. {advice}"
-        elif volumes:
-            yield (
-                f"{who} may still write to the external volume {min(volumes)} from {host}, and the"
-                f" volume is not known to be fenced. Wait until it has stopped. If {host} is"
-                " unreachable, bring it back, or make sure that the task has stopped (turn the"
-                f" machine off, or cut it off from the storage) and, {at}, type"
-                f" {_confirmation(its, pod, host, left)}"
-            )
-        elif left is None:
-            again = {name for task in _relaunched(its, pod) for name in written(pod, task)}
-            if volumes := again - allowed:
+        writer = f"{'the former ' if retired else ''}{pod.name} of {other.service.name}"
+        volumes = wanted_volumes_written_by(pod, pod.tasks)
+        if retired is None:
+            volumes -= shared_volumes
+
+        if volumes:
+            command = _command_to_confirm_stop(other, pod, host, retired)
+            why_mounted = left_mounted(other, pod)
+            if why_mounted:  # the tasks have ended, but the unmount has failed or is overdue
+                advice = after_unmount(host, f"{command}, {at_url}")
+                yield f"in {other.service.name}, {why_mounted}. {advice}"
+            else:
                 yield (
-                    f"{who} may start again on {host} with the external volume {min(volumes)},"
+                    f"{writer} may still write to the external volume {min(volumes)} from {host},"
+                    " and the volume is not known to be fenced. Wait until it has stopped. If"
+                    f" {host} is unreachable, bring it back, or make sure that the task has stopped"
+                    f" (turn the machine off, or cut it off from the storage) and, {at_url}, type"
+                    f" {command}"
+                )
+        elif retired is None:
+            relaunched_tasks = _tasks_after_recovery(other, pod)
+            volumes = wanted_volumes_written_by(pod, relaunched_tasks) - shared_volumes
+            if volumes:
+                yield (
+                    f"{writer} may start again on {host} with the external volume {min(volumes)},"
                     " because the update has not reached it. Wait until it has: `holdfast update"
-                    f" status` {at} shows the progress"
+                    f" status` {at_url} shows the progress"
                 )
 
 
-def _relaunched(its: StoredService, pod: Pod) -> Iterator[Task]:
-    """Yield the tasks that recovery would launch with their former configuration, as running."""
-    counts = {each.type: each.count for each in its.service.pods}
-    if its.uninstalling is not None or pod.index >= counts.get(pod.type, 0):
+def _tasks_after_recovery(records: StoredService, pod: Pod) -> Iterator[Task]:
+    """Yield the instance's tasks as they would be if recovery restarted them: running again.
+
+    Recovery uses the definition with which a task was launched, and that may still name the volume.
+    """
+    count_by_type = {pod_spec.type: pod_spec.count for pod_spec in records.service.pods}
+    if records.uninstalling is not None or pod.index >= count_by_type.get(pod.type, 0):
         return
     for task in pod.tasks:
-        specs = its.configs[task.config_id].pod(pod.type).tasks
-        if any(each.name == task.name and each.goal is Goal.RUNNING for each in specs):
+        task_specs = records.configs[task.config_id].pod(pod.type).tasks
+        if any(spec.name == task.name and spec.goal is Goal.RUNNING for spec in task_specs):
             yield replace(task, state=TaskState.RUNNING, confirmed_stopped=False)
 
 
-def _confirmation(its: StoredService, pod: Pod, host: str, left: Retired | None) -> str:
-    """Return the command with which an operator says that the tasks of this record have stopped."""
-    if its.uninstalling is not None:
+def _command_to_confirm_stop(
+    records: StoredService, pod: Pod, host: str, retired: Retired | None
+) -> str:
+    """Return the command with which an operator confirms that the tasks of `pod` have stopped.
+
+    `retired` is the retired reservation that `pod` belongs to, or None for a current instance.
+    """
+    if records.uninstalling is not None:
         return forget_command(host)
-    if left is not None:
-        if any(each.retired == left.id for each in unreachable_writers(its, pod.name)):
+    if retired is not None:
+        if any(writer.retired == retired.id for writer in unreachable_writers(records, pod.name)):
             return f"`holdfast pod restart {pod.name} --confirm {pod.name}:stopped`"
-        return f"`holdfast volumes forget {left.reservation.resource_id}`"
+        return f"`holdfast volumes forget {retired.reservation.resource_id}`"
     command = f"`holdfast pod replace {pod.name} --confirm {pod.name}:stopped`"
     if pod.reservation is not None and pod.reservation.volumes:
         return f"{command}, which starts it elsewhere with EMPTY persistent volumes"

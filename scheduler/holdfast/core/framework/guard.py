@@ -1,8 +1,14 @@
-"""Keeps the services of a framework from interfering with each other.
+"""Refuses definitions and commands by which one service of a framework would harm another.
 
-Each core looks into its own records alone, and all services have the same framework id: no service
-frees what another one's records know, and none has the task ids or other names of another, nor
-its roles unless both declare them. None is so large that it stalls the others.
+All services share one framework id, but each service reads only its own *ledger* (its records). So
+the framework checks these rules before it passes on a definition (a svc.yml) or a command:
+
+- No service has the task ids, DNS names or other derived names of another service.
+- Two services share a Mesos role only if both definitions declare the role.
+- No service is so large that it stalls the others.
+- No command kills a task, or destroys a volume or a backup, that another service uses.
+
+Each `why_...` function returns a message for the operator, or None if it has no objection.
 """
 
 from collections.abc import Container, Iterable, Mapping
@@ -22,16 +28,17 @@ from holdfast.service.instance_names import task_prefix
 from holdfast.service.model import ServiceSpec
 
 
-def claims_of(spec: ServiceSpec, in_use: Iterable[str]) -> frozenset[str]:
-    """Return all that no other service may have. `in_use` are its roles."""
-    return frozenset((task_prefix(spec.name), *in_use, *derived_names(spec)))
+def exclusive_names(spec: ServiceSpec, roles_in_use: Iterable[str]) -> frozenset[str]:
+    """Return the names over which the service can conflict: task id prefix, roles and others."""
+    return frozenset((task_prefix(spec.name), *roles_in_use, *derived_names(spec)))
 
 
-def are_confusable(spec: ServiceSpec, other: ServiceSpec, its_roles: Iterable[str]) -> bool:
+def are_confusable(spec: ServiceSpec, other: ServiceSpec, other_roles: Iterable[str]) -> bool:
     """Return whether two services share task ids, or a role that not both have declared."""
-    is_meant = spec.declared_role and other.declared_role
-    has_role = not (is_meant or set(roles(spec)).isdisjoint(its_roles))
-    return has_role or task_prefix(spec.name) == task_prefix(other.name)
+    both_declare_role = spec.declared_role and other.declared_role
+    if not both_declare_role and not set(roles(spec)).isdisjoint(other_roles):
+        return True
+    return task_prefix(spec.name) == task_prefix(other.name)
 
 
 def cannot_be_hosted(
@@ -39,102 +46,137 @@ def cannot_be_hosted(
     spec: ServiceSpec,
     services: Mapping[str, StoredService],
     ending: bool,
-    rivals: Container[str] | None = None,
+    candidates: Container[str] | None = None,
 ) -> str | None:
-    """Return why the framework, which may be `ending`, does not take the service; None when it
-    does. If `rivals` are given, no other service has one of its `claims_of`."""
-    if name in services and services[name].uninstalling is not None:
+    """Return why the framework refuses `spec` as the new or updated definition of service `name`.
+
+    `services` are the existing services by name. `ending` is True while the framework is being
+    uninstalled. `candidates` are the services that have one of the `exclusive_names` of `spec`, if
+    the caller knows them. Only their names are then compared.
+    """
+    existing = services.get(name)
+    if existing is not None and existing.uninstalling is not None:
         return f"{name} is being uninstalled. Install it again when that is complete"
     if ending:
         return "the framework is being uninstalled with all of its services"
-    former = services[name].service if name in services else None
-    if problems := beyond_limits(spec, former):
+    old_spec = existing.service if existing is not None else None
+    if problems := beyond_limits(spec, old_spec):
         return f"{name} is too large: {problems[0]}. Nothing was changed"
-    # What stored services share already does not block their updates.
-    new_names = derived_names(spec) - (derived_names(former) if former else set())
-    for other, its in services.items():
-        if other == name or (rivals is not None and other not in rivals):
+
+    # A derived name that stored services already share does not block their updates.
+    new_names = derived_names(spec)
+    if old_spec:
+        new_names -= derived_names(old_spec)
+    for other_name, other in services.items():
+        if other_name == name or (candidates is not None and other_name not in candidates):
             continue
-        if are_confusable(spec, its.service, subscribed_roles(its)):
-            shared = "roles or task ids"
-        else:
-            shared = min(new_names & derived_names(its.service), default="") if new_names else ""
+        shared = _describe_shared_name(spec, new_names, other)
         if shared:
-            text = f"{name} and the existing service {other} would share {shared}"
+            text = f"{name} and the existing service {other_name} would share {shared}"
             return f"{text}; choose another name. Nothing was changed"
     return still_written(spec, services)
 
 
-def source_is_going(ledgers: Mapping[str, Ledger], order: DefineService, now: float) -> str | None:
-    """Return why a new service cannot begin with its backups; None when it can."""
-    ids = [source.snapshot for source in order.sources.values()]
-    why = next(filter(None, (being_deleted(each, ids, now) for each in ledgers.values())), None)
-    return why and f"Nothing was changed: {why}"
+def _describe_shared_name(spec: ServiceSpec, new_names: set[str], other: StoredService) -> str:
+    """Return what `spec`, with its new derived names, would share with `other`; "" for nothing."""
+    if are_confusable(spec, other.service, subscribed_roles(other)):
+        return "roles or task ids"
+    if not new_names:
+        return ""
+    return min(new_names & derived_names(other.service), default="")
 
 
-def kept_for_others(
+def why_backups_unusable(
+    ledgers: Mapping[str, Ledger], command: DefineService, now: float
+) -> str | None:
+    """Return why a new service cannot begin with its backups: a service is deleting one of them."""
+    backup_ids = [source.snapshot for source in command.sources.values()]
+    for ledger in ledgers.values():
+        reason = being_deleted(ledger, backup_ids, now)
+        if reason:
+            return f"Nothing was changed: {reason}"
+    return None
+
+
+def why_command_harms_others(
     ledgers: Mapping[str, Ledger], command: Command, signer: Signer | None
 ) -> str | None:
-    """Return why an order is refused for the sake of another service; None when it is not.
+    """Return why a command for one service is refused for the sake of another service.
 
-    `signer` makes the certificates of all.
+    `signer` is the certificate authority of all services, or None if the scheduler has none.
     """
     if isinstance(command, RotateCertificates):
-        return _waits_for_renewal(ledgers, command, signer)
+        return _why_rotation_waits(ledgers, command, signer)
     if isinstance(command, DeleteBackup) and not command.failure:
         for name, ledger in ledgers.items():
-            if name != command.service and (pod := restored_into(ledger, command.target)):
-                return being_restored(command.target, f"{pod} of {name}")
-    find = {
-        Verb.ORPHANS_KILL: _user_of_task,
-        Verb.VOLUMES_DESTROY: _user_of_held,
-        Verb.VOLUMES_RESTORE: _user_of_held,
-    }.get(command.verb)
-    if find is None:
+            if name == command.service:
+                continue
+            restoring_instance = restored_into(ledger, command.target)
+            if restoring_instance:
+                return being_restored(command.target, f"{restoring_instance} of {name}")
+    return _why_target_belongs_to_another(ledgers, command)
+
+
+def _why_rotation_waits(
+    ledgers: Mapping[str, Ledger], command: RotateCertificates, signer: Signer | None
+) -> str | None:
+    """Return why the rotation of the shared certificate authority cannot take its next step.
+
+    The instances of all other services must first have the certificates of the current step.
+    """
+    if signer is None or command.force:
+        return None
+    outdated_instances: list[str] = []
+    for name, ledger in ledgers.items():
+        if name != command.service:
+            outdated_instances += [f"{pod} of {name}" for pod in outdated(ledger, signer)]
+    if not outdated_instances:
+        return None
+    return (
+        f"all services share the authority. Restart {', '.join(outdated_instances)} before the"
+        " next step. Nothing was changed"
+    )
+
+
+def _why_target_belongs_to_another(ledgers: Mapping[str, Ledger], command: Command) -> str | None:
+    """Return a refusal if the command names a task, volume or reservation of another service."""
+    if command.verb == Verb.ORPHANS_KILL:
+        find_instance = _instance_of_task
+    elif command.verb in (Verb.VOLUMES_DESTROY, Verb.VOLUMES_RESTORE):
+        find_instance = _instance_of_resource
+    else:
         return None
     for name, ledger in ledgers.items():
-        user = find(ledger, command.target) if name != command.service else None
-        if user is not None:
+        if name == command.service:
+            continue
+        instance = find_instance(ledger, command.target)
+        if instance is not None:
             return (
-                f"{command.target} belongs to {user} of the service {name}. Nothing was changed."
-                f" Repeat the command at the address of {name}"
+                f"{command.target} belongs to {instance} of the service {name}. Nothing was"
+                f" changed. Repeat the command at the address of {name}"
             )
     return None
 
 
-def _waits_for_renewal(
-    ledgers: Mapping[str, Ledger], command: RotateCertificates, signer: Signer | None
-) -> str | None:
-    """The authority is everybody's: the others must be as far as the service that is named."""
-    if signer is None or command.force:
-        return None
-    late = [
-        f"{pod} of {name}"
-        for name, ledger in ledgers.items()
-        if name != command.service
-        for pod in outdated(ledger, signer)
-    ]
-    if not late:
-        return None
-    text = f"all services share the authority. Restart {', '.join(late)} before the next step"
-    return f"{text}. Nothing was changed"
-
-
-def _user_of_task(ledger: Ledger, task_id: str) -> str | None:
+def _instance_of_task(ledger: Ledger, task_id: str, /) -> str | None:
+    """Return the name of the instance that has or had the task; None if the ledger lacks it."""
+    # The owner is an instance, or a retired reservation: one that its instance has left.
     owner = ledger.owner_of(task_id)
     return ledger.retired[owner].pod if owner in ledger.retired else owner
 
 
-def _user_of_held(ledger: Ledger, name: str) -> str | None:
-    """Return who uses, or has left behind, the volume of that id or the reservation of that
-    name."""
+def _instance_of_resource(ledger: Ledger, name: str, /) -> str | None:
+    """Return the instance that uses or has left a volume or reservation, or None.
+
+    `name` is the id of a volume, or the name of a reservation, which begins with its resource id.
+    """
     resource_id = name.partition("/")[0]
-    user = ledger.index.volumes.get(name) or ledger.index.holders.get(resource_id)
-    if user is not None:
-        return user
-    for left in ledger.retired.values():
-        if any(volume.id == name for volume in left.reservation.volumes):
-            return left.pod
-        if resource_id in left.reservation.resource_ids:
-            return left.pod
+    instance = ledger.index.volumes.get(name) or ledger.index.holders.get(resource_id)
+    if instance is not None:
+        return instance
+    for retired in ledger.retired.values():
+        if any(volume.id == name for volume in retired.reservation.volumes):
+            return retired.pod
+        if resource_id in retired.reservation.resource_ids:
+            return retired.pod
     return None

@@ -1,4 +1,10 @@
-"""Keeps the operator's policy for a framework, and applies it across its services."""
+"""Keeps the site policy of a framework, and checks new services against it.
+
+The *site policy* is the file that the operator names with `--policy`. It gives each service a *data
+class*. The *guardrails* of a class limit where the data of such a service may be placed or copied.
+The scheduler reads the file again when it changes. The last valid text is stored in ZooKeeper, for
+a scheduler that cannot read the file. `hosting.py` is the main caller.
+"""
 
 from collections.abc import Iterable, Mapping
 
@@ -22,62 +28,81 @@ from holdfast.service.policy.guardrails import Guardrails
 from holdfast.service.policy.model import SitePolicy
 from holdfast.service.policy.near_misses import near_misses
 
+_LOGGED_DIGEST_LENGTH = 12
+"""How many characters of the policy's SHA-256 the log shows."""
+
 
 def stored_policy(stored: Stored) -> PolicyText | None:
-    """Return the last valid policy, if the records have one. Raises BadRecord."""
+    """Return the last valid policy from the records, or None if there is none. Raises BadRecord."""
     return read_record(stored, POLICY_PATH, POLICY_TEXT.from_json)
 
 
 class FrameworkPolicy:
-    """The policy `in_force`. It is stored for a scheduler that cannot read its file."""
+    """The site policy that is in force, and its copy in ZooKeeper."""
 
     def __init__(self, stored: Stored) -> None:
-        """Raises BadRecord."""
+        """Read the stored copy from the framework's records. Raises BadRecord."""
         self.in_force = WITHOUT_POLICY
-        self._kept = stored_policy(stored)
+        """The policy that applies, with the problem of the current file if that is refused."""
+        self._stored_text = stored_policy(stored)
+        """The policy as ZooKeeper has it. None if none is stored."""
 
-    def take(self, policy: PolicyInForce) -> list[Log]:
-        """Put it in force, and return what is to be logged."""
-        before, self.in_force = self.in_force, policy
-        if policy.trouble and policy.trouble != before.trouble:
+    def put_in_force(self, policy: PolicyInForce) -> list[Log]:
+        """Apply the result of reading the file, and return the log line about it, if any."""
+        previous_problem = self.in_force.trouble
+        self.in_force = policy
+        problem = policy.trouble
+        if problem and problem != previous_problem:
+            # The policy is `lost` if there is no earlier valid policy to fall back on.
             result = "Nothing new is placed or copied" if policy.site.lost else "The former stays"
-            return [Log(f"the policy is refused: {policy.trouble}. {result}", warning=True)]
-        if policy.file is not None and not policy.trouble:
-            digest = policy.site.sha256[:12]
+            return [Log(f"the policy is refused: {problem}. {result}", warning=True)]
+        if policy.file is not None and not problem:
+            digest = policy.site.sha256[:_LOGGED_DIGEST_LENGTH]
             return [Log(f"the policy {policy.file.source} ({digest}) is in force")]
         return []
 
-    def warnings(self, services: Iterable[str], existing: Iterable[str]) -> list[Log]:
-        """Return a warning for each entry that nearly names one of the `services`."""
-        found = near_misses(self.in_force.site, services, existing)
-        return [Log(f"check the policy: {each}", warning=True) for each in found]
+    def near_miss_warnings(
+        self, names_to_check: Iterable[str], all_service_names: Iterable[str]
+    ) -> list[Log]:
+        """Return a warning for each entry of the policy that looks like a mistyped service name."""
+        messages = near_misses(self.in_force.site, names_to_check, all_service_names)
+        return [Log(f"check the policy: {message}", warning=True) for message in messages]
 
-    def writes(self) -> dict[str, Record | None]:
-        """Return what is to be stored since the last call."""
-        kept = self.in_force.kept
-        if self.in_force.file is None or kept == self._kept:
+    def take_writes(self) -> dict[str, Record | None]:
+        """Return the policy's record by path, if it has changed. The value None deletes it."""
+        text = self.in_force.kept
+        if self.in_force.file is None or text == self._stored_text:
             return {}
-        self._kept = kept
-        return {POLICY_PATH: policy_to_json(kept) if kept else None}
+        self._stored_text = text
+        return {POLICY_PATH: policy_to_json(text) if text else None}
 
 
-def classes_in(services: Mapping[str, StoredService | View], policy: SitePolicy) -> dict[str, str]:
-    """Return the class of each service, by its name without outer slashes."""
+def data_classes_of(
+    services: Mapping[str, StoredService | View], policy: SitePolicy
+) -> dict[str, str]:
+    """Return the data class of each service, by the service's name without outer slashes."""
     return {
-        name.strip("/"): policy.class_name(name, its.service.data_class)
-        for name, its in services.items()
+        name.strip("/"): policy.class_name(name, records.service.data_class)
+        for name, records in services.items()
     }
 
 
 def not_admitted(
     spec: ServiceSpec, services: Mapping[str, StoredService], policy: Policy
 ) -> str | None:
-    """Return why the policy forbids a new service. It may have changed since the API has looked."""
+    """Return why the site policy forbids a new service. None if it does not, or the service exists.
+
+    The API has made the same check, but the policy may have changed since then.
+    """
     if spec.name in services or policy.site is None:
         return None
-    found = [
-        f"{p.path}: {p.message}" for p in guardrail_problems(spec, policy.site, policy.records)
+    problems = [
+        f"{problem.path}: {problem.message}"
+        for problem in guardrail_problems(spec, policy.site, policy.records)
     ]
-    rails, classes = Guardrails.of(spec, policy.site), classes_in(services, policy.site)
-    found += forbidden_clones(rails, spec, classes)
-    return f"{spec.name} was refused: {'; '.join(found)}. Nothing was changed" if found else None
+    # A volume that begins as a clone copies the data of another service, which has its own class.
+    guardrails = Guardrails.of(spec, policy.site)
+    problems += forbidden_clones(guardrails, spec, data_classes_of(services, policy.site))
+    if not problems:
+        return None
+    return f"{spec.name} was refused: {'; '.join(problems)}. Nothing was changed"

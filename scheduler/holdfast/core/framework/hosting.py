@@ -1,29 +1,33 @@
-"""Adds services to a framework and gives them other definitions, under the operator's policy."""
+"""Adds services to a framework, and updates their definitions, under the operator's policy.
+
+A *definition* is one version of a service's svc.yml. A new definition arrives in one of two ways:
+with an operator's command (`DefineService`), or with the start of another scheduler of a single
+service (`SchedulerStarted`). `FrameworkScheduler` queues these requests here, and has them carried
+out in each step.
+
+Each service has its own *ledger* (its records) and *core* (which makes its decisions), and knows
+nothing of the other services. So this module makes the checks that involve several services. It
+also applies the *site policy*: the file of `--policy`, which limits where data may go.
+"""
 
 from dataclasses import replace
 
 from holdfast.core import events as ev
 from holdfast.core import orders as od
 from holdfast.core.backups.restore import begin_from
-from holdfast.core.framework.closed_hosts import close_as_others
-from holdfast.core.framework.cores import Cores
+from holdfast.core.framework.closed_hosts import copy_closed_hosts
+from holdfast.core.framework.cores import CoreRunner
 from holdfast.core.framework.external_volumes import sharing_warning
-from holdfast.core.framework.guard import (
-    cannot_be_hosted,
-    claims_of,
-    source_is_going,
-)
-from holdfast.core.framework.guardrails import FrameworkPolicy, classes_in, not_admitted
+from holdfast.core.framework.guard import cannot_be_hosted, exclusive_names, why_backups_unusable
+from holdfast.core.framework.guardrails import FrameworkPolicy, data_classes_of, not_admitted
 from holdfast.core.framework.outbox import FrameworkOutbox
 from holdfast.core.framework.service import HostedService, MakeCore
-from holdfast.core.framework.services import Services
-from holdfast.core.framework.shared_names import StoredClashes
+from holdfast.core.framework.services import HostedServices
+from holdfast.core.framework.shared_names import NameClashes
 from holdfast.core.placement.owner import roles
 from holdfast.core.records.adoption import Adoption
 from holdfast.core.records.backups_in_use import tell_of_copies
-from holdfast.core.records.framework_ids import (
-    FrameworkIds,
-)
+from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Stored, open_ledger
 from holdfast.core.records.policy import PolicyInForce
@@ -34,118 +38,178 @@ from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
 
 
-class Hosting:
+class ServiceHosting:
+    """The component that admits new services and new definitions to the framework."""
+
     def __init__(
         self,
         stored: Stored,
-        services: Services,
-        cores: Cores,
-        out: FrameworkOutbox,
-        clashes: StoredClashes,
-        new_core: MakeCore,
-        policy: Policy,
+        services: HostedServices,
+        cores: CoreRunner,
+        outbox: FrameworkOutbox,
+        clashes: NameClashes,
+        make_core: MakeCore,
+        scheduler_policy: Policy,
     ) -> None:
-        self._services, self._cores, self._out = services, cores, out
-        self._clashes, self._new_core = clashes, new_core
-        self._given_policy, self._policy = policy, FrameworkPolicy(stored)
-        self.admission = policy
-        """What the definition of a new service may do."""
-        self.orders: list[od.DefineService | ev.SchedulerStarted] = []
-        self._knows_classes = self._copies = False
+        self._services = services
+        self._cores = cores
+        self._outbox = outbox
+        self._clashes = clashes
+        """The DNS and load balancer names that several services share."""
+        self._make_core = make_core
+        self._scheduler_policy = scheduler_policy
+        """What the scheduler's options allow, such as task users. It lacks the site policy."""
+        self._site_policy = FrameworkPolicy(stored)
+        self.admission_policy = scheduler_policy
+        """What the definition of a new service may do: the options and the site policy."""
+        self.pending_requests: list[od.DefineService | ev.SchedulerStarted] = []
+        """The new definitions that have not been accepted or refused yet, the oldest first."""
+        self._data_classes_are_current = False
+        """Whether each ledger has the current data classes, which the site policy assigns."""
+        self._had_restores = False
+        """Whether any service was restoring a backup in the previous step."""
 
-    def take_policy(self, policy: PolicyInForce, stores: bool) -> None:
-        self._out.effects += self._policy.take(policy)
-        self._out.effects += self._policy.warnings(self._services, self._services)
-        self.admission = replace(self._given_policy, site=policy.site)
-        self._knows_classes = False
-        if stores:
-            self._out.writes |= self._policy.writes()
+    def set_site_policy(self, policy: PolicyInForce, may_store: bool) -> None:
+        """Put the policy in force. `may_store` is False while the framework is uninstalled."""
+        self._outbox.effects += self._site_policy.put_in_force(policy)
+        self._outbox.effects += self._site_policy.near_miss_warnings(self._services, self._services)
+        self.admission_policy = replace(self._scheduler_policy, site=policy.site)
+        self._data_classes_are_current = False
+        if may_store:
+            self._outbox.writes |= self._site_policy.take_writes()
 
-    def add(
+    def add_service(
         self, ledger: Ledger, hosted: Hosted | None, stored: Stored, start: SchedulerStart | None
     ) -> HostedService:
-        ledger.policy = self._policy.in_force
+        """Create and register the service of this ledger. `stored` are the service's records.
+
+        The definition comes from `hosted` if an operator has added the service. For the single
+        service of a framework, it comes from the `start` of this scheduler.
+        """
+        ledger.policy = self._site_policy.in_force
         service = HostedService(
             ledger,
-            self._new_core,
-            self._cores.known,
+            self._make_core,
+            self._cores.events_for_new_core,
             hosted=hosted,
             start=start if ledger.uninstalling is None else None,
             stored=stored,
-            policy=self._given_policy,
+            policy=self._scheduler_policy,
         )
         self._cores.add(service)
         return service
 
-    def define(self, ids: FrameworkIds, ending: bool, now: float) -> None:
-        """Add services, and give others another definition, as the orders say."""
-        orders, self.orders = self.orders, []
-        for order in orders:
-            definition = (
-                order.start.definition if isinstance(order, ev.SchedulerStarted) else order.spec
-            )
-            if (service := self._services.get(definition.name)) is not None:
-                self._cores.catch_up(service, now)
-            if service is not None and service.core.withdrawing:
-                # What was sent for the former definition, and may still arrive, is settled first.
-                self.orders.append(order)
-            elif isinstance(order, ev.SchedulerStarted):
-                if service is not None:
-                    self._cores.carry_out(service, service.started(order.start, now))
-            elif (refused := self._cannot_be_hosted(order, ending, now)) is not None:
-                self._out.refuse(order, refused)
-            elif service is not None and (order.sources or order.adopts):
-                what = "adopts instances" if order.adopts else "begins with a backup"
-                text = f"{definition.name} exists already. Only a new service {what}"
-                self._out.refuse(order, f"{text}. Nothing was changed")
-            elif service is not None:
-                warning = sharing_warning(definition, self._services.ledgers)
-                self._cores.carry_out(service, service.define(order, now, warning))
+    def process_requests(self, ids: FrameworkIds, is_uninstalling: bool, now: float) -> None:
+        """Carry out the pending requests. `is_uninstalling` refers to the framework."""
+        requests = self.pending_requests
+        self.pending_requests = []
+        for request in requests:
+            if isinstance(request, ev.SchedulerStarted):
+                service = self._services.get(request.start.definition.name)
             else:
-                ledger = open_ledger({}, order.spec, ids)
-                begin_from(ledger, order.sources)
-                if order.adopts:
-                    ledger.put_adoption(Adoption(since=now))
-                closed = close_as_others(ledger, self._services.ledgers.values())
-                service = self.add(ledger, order.hosted, {}, None)
-                shared = sharing_warning(definition, self._services.ledgers)
-                warning = "; ".join(filter(None, (shared, closed))) or None
-                self._cores.carry_out(service, service.added(order, now, warning))
+                service = self._services.get(request.spec.name)
 
-    def _cannot_be_hosted(self, order: od.DefineService, ending: bool, now: float) -> str | None:
+            if service is not None:
+                self._cores.process_inbox(service, now)
+                if service.core.withdrawing:
+                    # A failed launch with the old definition may still reach the master. The
+                    # request waits until that is ruled out.
+                    self.pending_requests.append(request)
+                    continue
+
+            if isinstance(request, od.DefineService):
+                self._on_define_service(request, service, ids, is_uninstalling, now)
+            elif service is not None:
+                effects = service.on_standby_started(request.start, now)
+                self._cores.collect_effects(service, effects)
+
+    def _on_define_service(
+        self,
+        command: od.DefineService,
+        service: HostedService | None,
+        ids: FrameworkIds,
+        is_uninstalling: bool,
+        now: float,
+    ) -> None:
+        """Refuse the command, or update `service`, or add the service if `service` is None."""
+        reason = self._why_refused(command, is_uninstalling, now)
+        if reason is not None:
+            self._outbox.refuse(command, reason)
+        elif service is None:
+            self._install(command, ids, now)
+        elif command.sources or command.adopts:
+            feature = "adopts instances" if command.adopts else "begins with a backup"
+            text = f"{command.spec.name} exists already. Only a new service {feature}"
+            self._outbox.refuse(command, f"{text}. Nothing was changed")
+        else:
+            warning = sharing_warning(command.spec, self._services.ledgers)
+            self._cores.collect_effects(service, service.on_update_command(command, now, warning))
+
+    def _install(self, command: od.DefineService, ids: FrameworkIds, now: float) -> None:
+        """Create the records of a new service, add the service, and reply to the command."""
+        ledger = open_ledger({}, command.spec, ids)
+        begin_from(ledger, command.sources)  # the backups to restore into the new instances
+        if command.adopts:  # it takes over the running instances of dcos-commons or Marathon
+            ledger.put_adoption(Adoption(since=now))
+        maintenance_warning = copy_closed_hosts(ledger, self._services.ledgers.values())
+        service = self.add_service(ledger, command.hosted, {}, None)
+        volume_warning = sharing_warning(command.spec, self._services.ledgers)
+        warnings = [text for text in (volume_warning, maintenance_warning) if text]
+        warning = "; ".join(warnings) if warnings else None
+        self._cores.collect_effects(service, service.on_added(command, now, warning))
+
+    def _why_refused(
+        self, command: od.DefineService, is_uninstalling: bool, now: float
+    ) -> str | None:
+        """Return the first reason why the framework refuses the definition, or None."""
+        spec = command.spec
         ledgers = self._services.ledgers
-        rivals = self._services.rivals_of(claims_of(order.spec, roles(order.spec)))
-        refused = cannot_be_hosted(order.hosted.name, order.spec, ledgers, ending, rivals)
-        refused = refused or not_admitted(order.spec, ledgers, self.admission)
-        refused = refused or self._why_mesos_is_too_old(order.spec)
-        return refused or source_is_going(ledgers, order, now)
+        candidates = self._services.using_any_name(exclusive_names(spec, roles(spec)))
+        return (
+            cannot_be_hosted(command.hosted.name, spec, ledgers, is_uninstalling, candidates)
+            or not_admitted(spec, ledgers, self.admission_policy)
+            or self._why_mesos_is_too_old(spec)
+            or why_backups_unusable(ledgers, command, now)
+        )
 
     def _why_mesos_is_too_old(self, spec: ServiceSpec) -> str | None:
-        known = self._services.ledgers.get(spec.name)
-        if problems := new_keys_too_new(known, spec, self._cores.master_version):
+        """Return a refusal if the definition adds a key that needs a newer master, or else None."""
+        existing_ledger = self._services.ledgers.get(spec.name)
+        if problems := new_keys_too_new(existing_ledger, spec, self._cores.master_version):
             return f"{spec.name} was refused: {'; '.join(map(str, problems))}. Nothing was changed"
         return None
 
-    def note_definitions(self) -> None:
-        """Take in the services that came, went or changed. Warn about their names."""
+    def check_changed_definitions(self) -> None:
+        """Check the names of the services that were added, updated or removed since the last call.
+
+        Log a warning for a name that clashes, or that an entry of the site policy nearly matches.
+        """
         services = self._services
         if not services.redefined:
             return
         specs = {
-            n: services[n].ledger.service if n in services else None for n in services.redefined
+            name: services[name].ledger.service if name in services else None
+            for name in services.redefined
         }
         services.redefined.clear()
-        self._knows_classes = False
-        self._out.effects += self._clashes.take(specs)
-        self._out.effects += self._policy.warnings(filter(specs.get, specs), services)
+        self._data_classes_are_current = False
+        self._outbox.effects += self._clashes.update(specs)
+        remaining_names = (name for name, spec in specs.items() if spec is not None)
+        self._outbox.effects += self._site_policy.near_miss_warnings(remaining_names, services)
 
-    def tell_of_each_other(self) -> None:
-        """Let each service know which of its backups others restore, and the classes of all."""
-        services, site = self._services, self._policy.in_force.site
-        if services.copying or self._copies:
-            self._copies = bool(services.copying)
+    def share_facts_between_services(self) -> None:
+        """Give each ledger the two facts that its service must know about the other services.
+
+        These are which of its backups other services are restoring, and all data classes.
+        """
+        services = self._services
+        # One more round after the last restore releases the backups that it needed.
+        if services.restoring or self._had_restores:
+            self._had_restores = bool(services.restoring)
             tell_of_copies(services.ledgers)
-        if site.classes and not self._knows_classes:
-            self._knows_classes, classes = True, classes_in(services.ledgers, site)
+        site_policy = self._site_policy.in_force.site
+        if site_policy.classes and not self._data_classes_are_current:
+            self._data_classes_are_current = True
+            data_classes = data_classes_of(services.ledgers, site_policy)
             for ledger in services.ledgers.values():
-                ledger.classes = classes
+                ledger.classes = data_classes

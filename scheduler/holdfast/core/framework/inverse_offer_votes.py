@@ -1,7 +1,9 @@
-"""Combines the answers of many services to one inverse offer.
+"""Combines the answers of all services to an inverse offer into one answer for the master.
 
-An agent may be serviced when all of them say so, and the first who says no decides: the master
-takes one answer, the first, and forgets the question.
+With an inverse offer, the master asks whether an agent may go down for maintenance. Each service of
+the framework decides that for its own tasks. But the master takes only the framework's first
+answer, and then forgets the inverse offer. So the framework accepts once all services have
+accepted, and declines as soon as one service declines.
 """
 
 from collections.abc import Collection, Iterable, Iterator
@@ -10,36 +12,40 @@ from holdfast.core.effects import AcceptInverse, DeclineInverse
 
 
 class InverseOfferVotes:
-    """Who has yet to answer which question."""
+    """The open inverse offers, and the services that have yet to answer them."""
 
     def __init__(self) -> None:
-        self._open: dict[str, set[str]] = {}
+        self._missing_voters: dict[str, set[str]] = {}
+        """By the id of an open inverse offer, the names of the services that have not answered."""
 
-    def ask(self, offer_ids: Iterable[str], services: Collection[str]) -> None:
-        """These services are asked, perhaps once more."""
-        self._open.update((offer_id, set(services)) for offer_id in offer_ids)
+    def open(self, offer_ids: Iterable[str], services: Collection[str]) -> None:
+        """Wait for an answer of each service to these offers. Earlier answers no longer count."""
+        for offer_id in offer_ids:
+            self._missing_voters[offer_id] = set(services)
 
-    def void(self, offer_id: str) -> None:
-        """The question was taken back."""
-        self._open.pop(offer_id, None)
+    def on_rescinded(self, offer_id: str) -> None:
+        self._missing_voters.pop(offer_id, None)
 
     def clear(self) -> None:
-        """All questions of the former subscription are void."""
-        self._open.clear()
+        """Forget all inverse offers, because their subscription has ended."""
+        self._missing_voters.clear()
 
-    def answer(
-        self, service: str, answer: AcceptInverse | DeclineInverse, services: Collection[str]
+    def vote(
+        self,
+        service: str,
+        answer: AcceptInverse | DeclineInverse,
+        current_services: Collection[str],
     ) -> Iterator[AcceptInverse | DeclineInverse]:
-        """Yield what the master is told now that a service has answered; `services` are those there
-        are.
+        """Record a service's answer, and yield the call for each inverse offer that it decides.
 
-        Nothing while others have yet to answer, or when the question is settled.
+        Only `current_services` are waited for, so a removed service blocks nothing. An answer to an
+        inverse offer that is already decided is ignored.
         """
         for offer_id in answer.offer_ids:
-            open_ = self._open.get(offer_id)
-            if open_ is None:
+            missing_voters = self._missing_voters.get(offer_id)
+            if missing_voters is None:
                 continue
-            open_.discard(service)
-            if isinstance(answer, DeclineInverse) or not open_ & set(services):
-                del self._open[offer_id]
+            missing_voters.discard(service)
+            if isinstance(answer, DeclineInverse) or missing_voters.isdisjoint(current_services):
+                del self._missing_voters[offer_id]
                 yield type(answer)((offer_id,), answer.refuse_seconds)

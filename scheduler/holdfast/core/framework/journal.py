@@ -1,7 +1,9 @@
 """The framework's journal: who added and removed each service, and who deleted its data.
 
-The journal of a service is deleted with the service, so these commands are copied. Entry `number`
-is at `commands/<number mod 500>`, which is no path of a service.
+A *journal* is the stored list of operators' commands. Each service has its own, but that journal is
+deleted with the service. So a framework of many services copies the important commands into this
+journal. Entry number N is stored at `commands/<N mod 500>`, so the newest entry overwrites the
+oldest. No record of a service has such a path.
 """
 
 from collections import deque
@@ -14,8 +16,10 @@ from holdfast.core.records.journal import ENTRY, KEPT, STORED_STATUS, Entry
 from holdfast.core.records.load import Record, Stored, read_folder
 
 FOLDER = "commands/"
+"""The prefix of the entries' paths in ZooKeeper."""
 
 ADD_OR_REMOVE = (Verb.SERVICE_ADD, Verb.UNINSTALL)
+"""The commands that are copied as soon as they are carried out."""
 
 DESTRUCTIVE = (
     Verb.BACKUP_DELETE,
@@ -30,51 +34,63 @@ DESTRUCTIVE = (
     Verb.VOLUMES_RESTORE,
     Verb.VOLUMES_SHRINK,
 )
+"""The commands that can lose data. They are copied when their service is removed."""
 
-MOST_OF_A_VERB = 25
-"""Per removed service, so that neither one service nor one kind of command displaces all others."""
+MAX_COPIED_PER_VERB = 25
+"""How many commands of one kind are copied from a removed service. The limit keeps one service, or
+one kind of command, from displacing all other entries."""
 
 
 class FrameworkJournal:
-    """The last of those commands. Methods that add some return the records to store."""
+    """The copied commands. Each method that adds commands returns the records to store, by path."""
 
     def __init__(self, stored: Stored) -> None:
-        """Raises BadRecord."""
-        found = dict(read_folder(stored, FOLDER, _numbered).values())
-        self.commands = deque((found[number] for number in sorted(found)), maxlen=KEPT)
-        self._next = max(found, default=-1) + 1
+        """Read the journal from the framework's records. Raises BadRecord."""
+        by_number = dict(read_folder(stored, FOLDER, _decode_entry).values())
+        self.commands = deque((by_number[number] for number in sorted(by_number)), maxlen=KEPT)
+        """The latest commands, in the order in which they were copied."""
+        self._next_number = max(by_number, default=-1) + 1
+        """The number of the next entry."""
 
-    def answered(self, command: Journalled) -> dict[str, Record]:
-        """Keep the command if it added or removed a service."""
-        return self._keep([command] if any(_did(command, v) for v in ADD_OR_REMOVE) else [])
+    def on_command_answered(self, command: Journalled) -> dict[str, Record]:
+        """Copy the command if it has added or removed a service."""
+        if any(_is_successful(command, verb) for verb in ADD_OR_REMOVE):
+            return self._append([command])
+        return {}
 
-    def removed(self, service: str, entries: Iterable[Entry]) -> dict[str, Record]:
-        """Keep what must outlast the journal of a service, which has these entries."""
+    def on_service_removed(self, service: str, entries: Iterable[Entry]) -> dict[str, Record]:
+        """Copy the important commands among `entries`, the journal of the removed service."""
         commands = [entry.journalled(service) for entry in entries]
-        kept = [
-            command
-            for verb in (*ADD_OR_REMOVE, *DESTRUCTIVE)
-            for command in [each for each in commands if _did(each, verb)][-MOST_OF_A_VERB:]
-        ]
-        return self._keep(sorted(kept, key=lambda command: command.at))
+        to_copy: list[Journalled] = []
+        for verb in (*ADD_OR_REMOVE, *DESTRUCTIVE):
+            matching = [command for command in commands if _is_successful(command, verb)]
+            to_copy += matching[-MAX_COPIED_PER_VERB:]
+        return self._append(sorted(to_copy, key=lambda command: command.at))
 
-    def _keep(self, commands: Iterable[Journalled]) -> dict[str, Record]:
+    def _append(self, commands: Iterable[Journalled]) -> dict[str, Record]:
+        """Add the commands that the journal does not have yet."""
+        new_commands = [command for command in commands if command not in self.commands]
         writes: dict[str, Record] = {}
-        for each in [command for command in commands if command not in self.commands]:
-            entry = Entry(self._next, each.at, each.by, each.what, each.status, each.text)
-            path = f"{FOLDER}{entry.number % KEPT:03}"
-            writes[path] = {**ENTRY.to_json(entry), "service": each.service}
-            self.commands.append(each)
-            self._next += 1
+        for command in new_commands:
+            number = self._next_number
+            entry = Entry(
+                number, command.at, command.by, command.what, command.status, command.text
+            )
+            path = f"{FOLDER}{number % KEPT:03}"
+            writes[path] = {**ENTRY.to_json(entry), "service": command.service}
+            self.commands.append(command)
+            self._next_number += 1
         return writes
 
 
-def _did(command: Journalled, verb: Verb) -> bool:
-    """Return whether it has this verb and was carried out."""
-    done = command.status in (STORED_STATUS[Outcome.DONE], STORED_STATUS[Outcome.UNCHANGED])
-    return done and f"{command.what} ".startswith(f"{verb} ")
+def _is_successful(command: Journalled, verb: Verb) -> bool:
+    """Return whether the command has this verb, such as `pod replace`, and was not refused."""
+    succeeded = command.status in (STORED_STATUS[Outcome.DONE], STORED_STATUS[Outcome.UNCHANGED])
+    # `what` is the verb followed by the arguments. The spaces make only complete words match.
+    return succeeded and f"{command.what} ".startswith(f"{verb} ")
 
 
-def _numbered(record: Record) -> tuple[int, Journalled]:
+def _decode_entry(record: Record) -> tuple[int, Journalled]:
+    """Return the number and the command of a stored entry."""
     entry = ENTRY.from_json(record)
     return entry.number, entry.journalled(str(record["service"]))

@@ -1,8 +1,17 @@
-"""Collects the writes and the other effects of all services in one step of the framework."""
+"""Merges the effects of all services during one step of the framework.
+
+In a *step*, the framework processes events and produces *effects*: writes to ZooKeeper, calls to
+the Mesos master, replies to operators, and log lines. Each service produces its effects as if it
+were the only service. This module adapts them to the shared framework. For example, a write gets
+the service's path, and a SUPPRESS omits the roles for which another service still wants offers.
+
+It also remembers which service made each call, so that a failure can be reported to that service.
+"""
 
 from collections import deque
 from collections.abc import Callable, Iterable
 from dataclasses import replace
+from typing import NamedTuple
 
 from holdfast.core import effects as ef
 from holdfast.core.errors import Outcome
@@ -11,101 +20,138 @@ from holdfast.core.framework.inverse_offer_votes import InverseOfferVotes
 from holdfast.core.framework.journal import FrameworkJournal
 from holdfast.core.framework.overlap import MOST_LAGGING
 from holdfast.core.framework.service import HostedService
-from holdfast.core.framework.services import Services
+from holdfast.core.framework.services import HostedServices
 from holdfast.core.orders import Order
 from holdfast.core.records.load import Record
 
-TURN_SECONDS = 0.5
-"""Services that share a role get its offers in turn, so none may refuse them for longer."""
+SHARED_ROLE_REFUSE_SECONDS = 0.5
+"""The `refuse_seconds` of ACCEPT and DECLINE while another service wants offers for the same role.
+Mesos applies the filter to the role, so a longer one would keep offers from that service."""
+
+_CallsOfStep = list[tuple[object, str]]
+"""The calls of one step. Each is its `_call_key` and the name of the service that made it."""
+
+
+class CollectedEffects(NamedTuple):
+    """The output of one step of the framework."""
+
+    writes: dict[str, Record | None]
+    """The records to store, by their full path. None deletes a record."""
+    effects: list[ef.Effect]
+    """All other effects, in order."""
 
 
 class FrameworkOutbox:
-    """`writes` are by path in the shared store. The framework adds its own to both."""
+    """The effects of the current step. The framework adds its own directly to the two fields."""
 
     def __init__(
         self,
-        services: Services,
+        services: HostedServices,
         votes: InverseOfferVotes,
         journal: FrameworkJournal | None,
-        asks_for_all: Callable[[HostedService], bool],
+        may_reconcile_implicitly: Callable[[HostedService], bool],
     ) -> None:
-        """Only a framework of many services has a `journal` of its own. `asks_for_all` tells
-        whether a service's question for all tasks is sent."""
-        self._asks_for_all = asks_for_all
-        self._services, self._votes, self._journal = services, votes, journal
+        self._may_reconcile_implicitly = may_reconcile_implicitly
+        """Decides whether a service's RECONCILE for all tasks is sent, or dropped as redundant."""
+        self._services = services
+        self._votes = votes
+        """Combines the services' answers to an inverse offer into one call."""
+        self._journal = journal
+        """The framework's own list of operators' commands. None with a single service."""
         self.writes: dict[str, Record | None] = {}
+        """The records to store, by their full path. None deletes a record."""
         self.effects: list[ef.Effect] = []
-        self._made: list[tuple[object, str]] = []
-        self._made_before: deque[list[tuple[object, str]]] = deque(maxlen=MOST_LAGGING)
+        """All other effects, in order."""
+        self._current_calls: _CallsOfStep = []
+        """The services' calls since the last `begin_step`."""
+        self._earlier_calls: deque[_CallsOfStep] = deque(maxlen=MOST_LAGGING)
+        """The calls of earlier steps, the newest step first. A failure can be reported so late."""
 
     def add(self, service: HostedService, effects: Iterable[ef.Effect]) -> None:
-        """Take on what a service wants done, as one of all."""
+        """Add a service's effects, adapted to the framework that it shares with other services."""
         name = service.name
         for effect in effects:
             match effect:
                 case ef.Write():
-                    self.writes[service.store(effect)] = effect.data
-                case ef.Journalled() if self._journal is not None:
+                    full_path = service.register_write(effect)
+                    self.writes[full_path] = effect.data
+                case ef.Journalled():
                     command = replace(effect, service=name)
-                    self.writes |= self._journal.answered(command)
+                    if self._journal is not None:
+                        self.writes |= self._journal.on_command_answered(command)
                     self.effects.append(command)
                 case ef.Log(text, _, warning, at):
                     self.effects.append(ef.Log(text, name, warning, at))
-                case ef.Journalled():
-                    self.effects.append(replace(effect, service=name))
                 case ef.Revive():
-                    self.call(ef.Revive(service.roles), name)
+                    self.add_call(ef.Revive(service.roles), name)
                 case ef.Suppress():
-                    contested = self._services.contested(service)
-                    if roles := tuple(role for role in service.roles if role not in contested):
-                        self.call(ef.Suppress(roles), name)
-                case ef.Accept() | ef.Decline() if self._services.contested(service):
-                    self.call(replace(effect, refuse_seconds=TURN_SECONDS), name)
+                    still_wanted = self._services.roles_wanted_by_others(service)
+                    roles = tuple(role for role in service.roles if role not in still_wanted)
+                    if roles:
+                        self.add_call(ef.Suppress(roles), name)
+                case ef.Accept() | ef.Decline() if self._services.roles_wanted_by_others(service):
+                    self.add_call(replace(effect, refuse_seconds=SHARED_ROLE_REFUSE_SECONDS), name)
                 case ef.AcceptInverse() | ef.DeclineInverse():
-                    self.effects += self._votes.answer(name, effect, self._services.staying())
-                case ef.Reconcile(()) if not self._asks_for_all(service):
-                    pass
+                    voters = self._services.not_uninstalling()
+                    self.effects += self._votes.vote(name, effect, voters)
+                case ef.Reconcile(()) if not self._may_reconcile_implicitly(service):
+                    pass  # the answer to another service's call covers this service
                 case _ if isinstance(effect, ef.CALL_TYPES):
-                    self.call(effect, name)
+                    self.add_call(effect, name)
                 case _:
                     self.effects.append(effect)
 
-    def call(self, call: ef.Call, service: str) -> None:
-        """Have the call sent, and remember for whom."""
+    def add_call(self, call: ef.Call, service: str) -> None:
+        """Add a call to the master, and remember which service has made it."""
         self.effects.append(call)
-        self._made.append((_key(call), service))
+        self._current_calls.append((_call_key(call), service))
 
-    def refuse(self, order: Order, text: str, outcome: Outcome = Outcome.CONFLICT) -> None:
-        self.effects.append(ef.Reply(order.id, outcome, {"message": text}))
+    def refuse(self, command: Order, text: str, outcome: Outcome = Outcome.CONFLICT) -> None:
+        """Add the reply that refuses an operator's command with the message `text`."""
+        self.effects.append(ef.Reply(command.id, outcome, {"message": text}))
 
-    def maker_of(self, call: ef.Call) -> str:
-        """Return the service that made the call lately; "" if the framework did."""
-        steps, key = (self._made, *self._made_before), _key(call)
-        return next((name for step in steps for made, name in step if made == key), "")
+    def service_that_made(self, call: ef.Call) -> str:
+        """Return the name of the service that has made this call recently; "" if no service has."""
+        wanted_key = _call_key(call)
+        for calls in (self._current_calls, *self._earlier_calls):
+            for key, service in calls:
+                if key == wanted_key:
+                    return service
+        return ""
 
-    def forget_calls(self) -> None:
-        """Another step begins. Failures are told in the next one, or later if it lags."""
-        if self._made:
-            self._made_before.appendleft(self._made)
-            self._made = []
+    def begin_step(self) -> None:
+        """Start a new list of calls. This drops the calls that are too old to fail any more."""
+        if self._current_calls:
+            self._earlier_calls.appendleft(self._current_calls)
+            self._current_calls = []
 
-    def take(self, only: str | None) -> tuple[dict[str, Record | None], list[ef.Effect]]:
-        """Return what was collected, with `FOR_ALL` no more than once. What is told of the
-        framework is told of its `only` service, if it is the framework of one."""
+    def take(self, single_service: str | None) -> CollectedEffects:
+        """Empty the outbox and return its content, with at most one RECONCILE for all tasks.
+
+        If the framework has only a single service, `single_service` is its name. The framework's
+        own log lines are then attributed to that service.
+        """
         effects: list[ef.Effect] = []
-        asked = False
+        has_implicit_reconcile = False
         for effect in self.effects:
             if effect == FOR_ALL:
-                effects += () if asked else (effect,)
-                asked = True
-            elif only is not None and isinstance(effect, ef.Log) and effect.service != only:
-                effects.append(replace(effect, service=only))
+                if not has_implicit_reconcile:
+                    effects.append(effect)
+                has_implicit_reconcile = True
+            elif (
+                single_service is not None
+                and isinstance(effect, ef.Log)
+                and effect.service != single_service
+            ):
+                effects.append(replace(effect, service=single_service))
             else:
                 effects.append(effect)
-        writes, self.writes, self.effects = self.writes, {}, []
-        return writes, effects
+        writes = self.writes
+        self.writes = {}
+        self.effects = []
+        return CollectedEffects(writes, effects)
 
 
-def _key(call: ef.Call) -> object:
-    """Return what tells the call from others. The messages of launches are too large to keep."""
+def _call_key(call: ef.Call) -> object:
+    """Return a value that identifies the call. An ACCEPT with its tasks is too large to keep."""
     return call.offer_ids if isinstance(call, ef.Accept) else call

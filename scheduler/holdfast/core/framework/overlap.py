@@ -1,9 +1,19 @@
-"""Tells when further steps may be decided while one is still being stored and sent.
+"""Decides when the next step may run while earlier steps are still being stored and sent.
 
-Steps are stored and sent in their order, and each is stored before it is sent, as always. But the
-core hears of a failed call some steps later. That must change nothing. So a step that lags must not
-take back an offer, destroy, or act on anything but the master. Those that pass it do not ask about
-a launch that may still arrive, and take no answer whose meaning depends on an earlier call.
+In a *step*, the core (the scheduler's decision logic) turns events into effects. The engine stores
+the step's writes in ZooKeeper, and then sends its calls to the Mesos master. Normally the next step
+waits for both, and gets each failed call as an event. That wait limits the throughput.
+
+So steps may overlap. The engine still stores and sends them in order, and stores each step before
+it sends the step. But the core learns of a failed call some steps later. Three rules make that
+delay harmless:
+
+1. A step may be stored and sent in the background only if it takes back no offer, destroys nothing,
+   and changes nothing outside ZooKeeper and the master (`may_finish_in_background`).
+2. A later step may run ahead only if none of its events depends on whether an earlier call has
+   succeeded (`may_run_ahead`).
+3. After a launch has failed, no queued call asks the master about its tasks, because the launch may
+   still arrive (`without_doubted_tasks`).
 """
 
 from collections.abc import Collection, Iterable
@@ -16,71 +26,116 @@ from holdfast.core.records.unrecorded import ROLL_CALL
 from holdfast.mesos.messages import TaskState, TaskStatus
 
 MOST_LAGGING = 16
-"""Steps whose calls may wait for the master."""
+"""How many steps may wait at the same time for their calls to reach the master."""
 
-_ADDING = frozenset({"RESERVE", "CREATE", "LAUNCH"})
-_PLAIN = (
-    *(ef.Write, ef.Log, ef.Journalled, ef.Reply),
-    *(ef.Acknowledge, ef.Kill, ef.Decline, ef.Reconcile),
-    *(ef.Revive, ef.Suppress, ef.UpdateFramework),
-    *(ef.InspectAgent, ef.AskQuotas, ef.ReadFetchError),
+_ADDING_OPERATIONS = frozenset({"RESERVE", "CREATE", "LAUNCH"})
+"""The offer operations that destroy nothing. An ACCEPT with only these meets rule 1."""
+
+_BACKGROUND_EFFECTS = (
+    ef.Write,
+    ef.Log,
+    ef.Journalled,
+    ef.Reply,
+    ef.Acknowledge,
+    ef.Kill,
+    ef.Decline,
+    ef.Reconcile,
+    ef.Revive,
+    ef.Suppress,
+    ef.UpdateFramework,
+    ef.InspectAgent,
+    ef.AskQuotas,
+    ef.ReadFetchError,
 )
-_PASSING = (
-    *(ev.OffersReceived, ev.OfferRescinded, ev.AgentFailed, ev.AgentsDeactivated),
-    *(ev.VolumesMeasured, ev.ChecksReported, ev.ProgressReported, ev.RoleAnswered, ev.Tick),
-    *(ev.AgentInspected, ev.QuotasTold, ev.FetchErrorRead, ev.RepositoriesChecked),
-    *(od.Command, od.DefineService, ev.EchoWanted),
+"""The other effects that meet rule 1."""
+
+_INDEPENDENT_EVENTS = (
+    ev.OffersReceived,
+    ev.OfferRescinded,
+    ev.AgentFailed,
+    ev.AgentsDeactivated,
+    ev.VolumesMeasured,
+    ev.ChecksReported,
+    ev.ProgressReported,
+    ev.RoleAnswered,
+    ev.Tick,
+    ev.AgentInspected,
+    ev.QuotasTold,
+    ev.FetchErrorRead,
+    ev.RepositoriesChecked,
+    od.Command,
+    od.DefineService,
+    ev.EchoWanted,
     ev.AgentsJoined,
 )
+"""The events that always meet rule 2. Most status updates meet it, too."""
 
 
 def may_lag(effects: Iterable[ef.Effect], withdrawing: bool) -> bool:
-    """Return whether the next step need not wait for these effects, nor these for earlier calls.
+    """Return whether a step with these effects may be stored and sent in the background.
 
-    A core that is `withdrawing` takes a DECLINE for sent, unless its next step hears otherwise.
+    `has_pending_failed_calls` is True while the core declines the offers of a failed call, so that
+    the call has no effect if it arrives late. The core assumes that such a DECLINE has succeeded
+    unless the very next step reports a failure. So the next step must wait.
     """
-    return not withdrawing and all(
-        isinstance(effect, _PLAIN)
-        or (
-            isinstance(effect, ef.Accept)
-            and all(operation["type"] in _ADDING for operation in effect.operations)
-        )
-        for effect in effects
-    )
+    if withdrawing:
+        return False
+    for effect in effects:
+        if isinstance(effect, _BACKGROUND_EFFECTS):
+            continue
+        if not isinstance(effect, ef.Accept):
+            return False
+        if not all(operation["type"] in _ADDING_OPERATIONS for operation in effect.operations):
+            return False
+    return True
 
 
-def may_pass(events: Iterable[ev.Event], one_asks_for_all: bool) -> bool:
-    """Return whether a step with these events need not wait for those before."""
-    return all(
-        not _depends_on_call(event.status, one_asks_for_all)
-        if isinstance(event, ev.StatusReceived)
-        else isinstance(event, _PASSING)
-        for event in events
-    )
+def may_pass(events: Iterable[ev.Event], implicit_reconcile_is_queued: bool) -> bool:
+    """Return whether a step with these events may run before the earlier steps are sent."""
+    for event in events:
+        if isinstance(event, ev.StatusReceived):
+            if _depends_on_earlier_call(event.status, implicit_reconcile_is_queued):
+                return False
+        elif not isinstance(event, _INDEPENDENT_EVENTS):
+            return False
+    return True
 
 
-def _depends_on_call(status: TaskStatus, one_asks_for_all: bool) -> bool:
-    """The roll call proves nothing if the question for all tasks has failed. That the master lacks
-    a task proves nothing if its launch has."""
+def _depends_on_earlier_call(status: TaskStatus, implicit_reconcile_is_queued: bool) -> bool:
+    """Return whether the status would mislead the core if an earlier call has failed."""
     if status.task_id.endswith(ROLL_CALL):
-        return one_asks_for_all
+        # The core reconciles this made-up task after an implicit reconciliation. The answer means
+        # that all tasks have been reported, but only if the implicit reconciliation has succeeded.
+        return implicit_reconcile_is_queued
+    # This is the master's answer that it lacks the task. A failed launch may still bring the task.
     return status.uuid is None and status.state is TaskState.GONE
 
 
-def doubted_by(failed: Iterable[ef.Call | ef.Ack]) -> set[str]:
-    """Return the tasks that these calls may still launch."""
-    return {task for call in failed if isinstance(call, ef.Accept) for task in launched_tasks(call)}
+def doubted_by(failed_calls: Iterable[ef.Call | ef.Ack]) -> set[str]:
+    """Return the ids of the tasks that these calls may still launch, if they arrive late."""
+    task_ids: set[str] = set()
+    for call in failed_calls:
+        if isinstance(call, ef.Accept):
+            task_ids.update(launched_tasks(call))
+    return task_ids
 
 
 def without_question(
-    call: ef.Worded | ef.Ack, doubted: Collection[str]
+    call: ef.Worded | ef.Ack, doubted_task_ids: Collection[str]
 ) -> ef.Worded | ef.Ack | None:
-    """Return what is left of a call that was decided before the core heard of the `doubted` tasks.
+    """Return a queued call without the tasks of failed launches, or None if nothing remains of it.
 
-    After a kill or a question the master would say that it does not know them, before their offers
-    are taken back. The core repeats both.
+    The core has made the call before it learned of the failure. To a KILL or a RECONCILE, the
+    master would answer that it does not know the task, although the launch may still arrive. The
+    core repeats both calls after it has declined the offers of the launch.
     """
-    if doubted and isinstance(call, ef.Reconcile) and call.tasks:
-        tasks = tuple(each for each in call.tasks if each[0] not in doubted)
+    if doubted_task_ids and isinstance(call, ef.Reconcile) and call.tasks:
+        tasks = tuple(
+            (task_id, agent_id)
+            for task_id, agent_id in call.tasks
+            if task_id not in doubted_task_ids
+        )
         return ef.Reconcile(tasks) if tasks else None
-    return None if isinstance(call, ef.Kill) and call.task_id in doubted else call
+    if isinstance(call, ef.Kill) and call.task_id in doubted_task_ids:
+        return None
+    return call

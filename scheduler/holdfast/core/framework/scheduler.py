@@ -1,11 +1,21 @@
-"""Decides for all services of a framework, one or many, with a core for each.
+"""Makes the decisions of a Mesos framework that has one service or many.
 
-The role of an offer tells which services may get it; task ids and the records tell whose a status
-is; a failed call goes back to the core that made it. All writes of a step are one commit. The cores
-know nothing of each other.
+The engine, which does all input and output, calls `FrameworkScheduler.step` with new events. The
+step returns *effects*: writes to ZooKeeper, calls to the master, replies and log lines. The engine
+commits the writes of all services together, before it sends any call.
+
+Each service has a *ledger* (its records in memory) and a *core*, which makes the service's
+decisions. The cores know nothing of each other. This module routes the events to them:
+
+- An offer goes to a service that has the offer's role.
+- A status update goes to the service whose records, or whose task id prefix, match the task.
+- A failed call goes back to the service that has made the call.
+- An operator's command goes to the service that the command names.
+
+The framework itself handles the subscription, UPDATE_FRAMEWORK, the tasks and offers that belong to
+no service, the removal of uninstalled services, and its own uninstall.
 """
 
-from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
@@ -15,27 +25,27 @@ from holdfast.core import orders as od
 from holdfast.core.backups.restore import begin_from
 from holdfast.core.core import Core
 from holdfast.core.drills.runner import DrillRunner
-from holdfast.core.framework.asking_for_all import FOR_ALL, AskingForAll
+from holdfast.core.framework.asking_for_all import FOR_ALL, ImplicitReconciliation
 from holdfast.core.framework.config import Framework, framework_of
-from holdfast.core.framework.cores import Cores
-from holdfast.core.framework.hosting import Hosting
+from holdfast.core.framework.cores import CoreRunner
+from holdfast.core.framework.hosting import ServiceHosting
 from holdfast.core.framework.inboxes import Inboxes
 from holdfast.core.framework.inverse_offer_votes import InverseOfferVotes
 from holdfast.core.framework.journal import FrameworkJournal
-from holdfast.core.framework.load import first_writes, last_records, open_services
+from holdfast.core.framework.load import leftover_deletions, open_services, writes_of_new_leader
 from holdfast.core.framework.offer_discipline import OfferDiscipline
+from holdfast.core.framework.offer_router import OfferRouter
 from holdfast.core.framework.outbox import FrameworkOutbox
 from holdfast.core.framework.overlap import may_lag
-from holdfast.core.framework.registration import Registration
+from holdfast.core.framework.registration import FrameworkRegistration
 from holdfast.core.framework.service import HostedService
 from holdfast.core.framework.service_views import ServiceViews
-from holdfast.core.framework.services import Services
-from holdfast.core.framework.shared_names import StoredClashes
+from holdfast.core.framework.services import HostedServices
+from holdfast.core.framework.shared_names import NameClashes
 from holdfast.core.framework.strays import StrayTasks
 from holdfast.core.framework.uninstall import FrameworkUninstall
-from holdfast.core.framework.view import FrameworkView, with_removed
+from holdfast.core.framework.view import FrameworkView, with_removed_service
 from holdfast.core.launch.task_info import LaunchSettings
-from holdfast.core.offers.batch import OfferBatch, OffersByRole
 from holdfast.core.parts import Memory
 from holdfast.core.records.adoption import Adoption
 from holdfast.core.records.framework_ids import FRAMEWORK_IDS, FRAMEWORK_PATH, NONE_YET
@@ -57,10 +67,15 @@ from holdfast.service.model import ServiceSpec
 from holdfast.state.seal import Handover
 
 REFUSE_SECONDS = 3600.0
+"""The `refuse_seconds` for offers that no service gets."""
 
 
 class FrameworkScheduler:
-    """The decisions of all services. `step` is the only way in, as in `Core`."""
+    """The decision maker for all services of a framework. Only `step` changes its state.
+
+    Any thread may read `config`, `roles`, `suppressed_roles`, `framework_id` and the three
+    properties about the uninstall.
+    """
 
     def __init__(
         self,
@@ -81,122 +96,191 @@ class FrameworkScheduler:
         policy: PolicyInForce = WITHOUT_POLICY,
         handover: Handover | None = None,
     ) -> None:
-        """Go on from these records. `scheduler` leads the framework from now on.
+        """Continue from `stored`, all records in ZooKeeper, as the new leading scheduler.
 
-        `start` is how it was started for the only service of the framework, which ends with it.
-        Without that, services are added and removed: no more than `limit` grow at once, 0 for all,
-        and what a removed one still holds after `removal_timeout` seconds is forgotten. With
-        `uninstall` all services go, then the framework. `sources` are the backups that instances of
-        a single new service begin with, unless it `adopts` them. `handover` is the evidence that
-        the records are current. Raises BadRecord, and ServiceError when a svc.yml that was taken
-        cannot be read any more.
+        - `new_id` returns a unique id. `scheduler` is the name of this scheduler.
+        - `start` has the svc.yml that this scheduler was started with. The framework then has only
+          that service, and ends with it. With None, operators add and remove services.
+        - `limit` is how many services may be in their first deployment at once; 0 for no limit.
+        - `uninstall` begins the uninstall of all services, and then of the framework.
+        - `sources` has, by instance, the backups that a new single service begins with. With
+          `adopts`, that service takes over the instances of dcos-commons or Marathon instead.
+        - `policy` is the operator's policy, from the file of `--policy`.
+        - `handover` is the previous leader's evidence that the records are current, if any.
+
+        Raises BadRecord, and ServiceError if an accepted svc.yml can no longer be parsed.
         """
-        self._config, self._start = framework, start
-        self._turns: Counter[tuple[str, str]] = Counter()
-        self._config_of: tuple[ServiceSpec | None, Framework] = None, framework
-        self._removal_timeout, many = removal_timeout, start is None
+        hosts_many = start is None
+        self._config = framework
+        self._start = start
+        """This scheduler's start for the single service. None if the framework hosts many."""
+        self._derived_config: tuple[ServiceSpec | None, Framework] = None, framework
+        """A cache for `config`: the single service's definition, and the settings from it."""
+        self._removal_timeout = removal_timeout
+        """After how many seconds the uninstall of a service gives up the reservations that it could
+        not release. None waits forever."""
         self._removed_services: dict[str, Uninstalling] = {}
+        """By name, the final uninstall record of the latest removed services."""
         self._failed_calls = FailedCalls()
+        """Declines the offers of failed calls that no service is responsible for."""
         self._strays = StrayTasks(stored)
-        self._registration = Registration()
+        self._registration = FrameworkRegistration()
         self._echo = Echo()
+        """Reconciles a made-up task on request. The master's answer, the *echo*, proves that all
+        earlier status updates have arrived. Services need that proof before they stop a task."""
         self.may_lag = False
-        """Whether the next step need not wait until the last one is stored and sent."""
-        services = self._services = Services()
-        self._votes, self._journal = InverseOfferVotes(), FrameworkJournal(stored)
-        self._for_all = AskingForAll(services, self._strays, conduct.reconciliation)
-        journal = self._journal if many else None
-        out = self._out = FrameworkOutbox(services, self._votes, journal, self._for_all.sends)
-        self._inboxes, self._drills = Inboxes(services, many), DrillRunner(services, new_id)
-        self._cores = Cores(services, self._inboxes, out, self._drills, self._echo, self._for_all)
+        """Whether the next step may run before the last step is stored and sent."""
+
+        services = HostedServices()
+        self._services = services
+        self._votes = InverseOfferVotes()
+        self._journal = FrameworkJournal(stored)
+        """The operators' commands that outlast their service."""
+        self._reconciliation = ImplicitReconciliation(
+            services, self._strays, conduct.reconciliation
+        )
+        self._outbox = FrameworkOutbox(
+            services,
+            self._votes,
+            self._journal if hosts_many else None,
+            self._reconciliation.try_register_call,
+        )
+        self._inboxes = Inboxes(services, hosts_many)
+        self._drills = DrillRunner(services, new_id)
+        """Runs drills: failures that an operator causes on purpose, to test a service."""
+        self._cores = CoreRunner(
+            services, self._inboxes, self._outbox, self._drills, self._echo, self._reconciliation
+        )
         self._ids = read_record(stored, FRAMEWORK_PATH, FRAMEWORK_IDS.from_json) or NONE_YET
-        self._uninstall = FrameworkUninstall(stored, many)
+        """The current framework id, and the earlier ones."""
+
+        self._uninstall = FrameworkUninstall(stored, hosts_many)
         if uninstall:
             self._uninstall.begin(now, nothing_stored=not stored)
         if self._uninstall.record is None:
-            out.writes.update(first_writes(stored, scheduler, many))
-        if many and not self._uninstall.deregisters:
-            out.writes |= last_records(stored)
-        clashes = StoredClashes(settings.domains)
+            self._outbox.writes.update(writes_of_new_leader(stored, scheduler, hosts_many))
+        if hosts_many and not self._uninstall.is_deregistering:
+            self._outbox.writes |= leftover_deletions(stored)
+
+        def make_core(ledger: Ledger, errors: Sequence[str], memory: Memory | None) -> Core:
+            return Core(ledger, settings, new_id, errors, conduct, self._echo, memory)
+
+        clashes = NameClashes(settings.domains)
         self._views = ServiceViews(services, self._drills, clashes)
-
-        def new_core(ledger: Ledger, refused: Sequence[str], memory: Memory | None) -> Core:
-            return Core(ledger, settings, new_id, refused, conduct, self._echo, memory)
-
-        self._hosting = Hosting(
-            stored, services, self._cores, out, clashes, new_core, framework.policy
+        self._hosting = ServiceHosting(
+            stored, services, self._cores, self._outbox, clashes, make_core, framework.policy
         )
-        self._hosting.take_policy(policy, self.launches)
-        only = with_pins(start.definition, start.images.pins) if start else None
+        self._hosting.set_site_policy(policy, may_store=self.launches)
+        self._open_services(stored, sources, adopts, handover, now)
+        self._discipline = OfferDiscipline(services, limit, stored)
+        self._offer_router = OfferRouter(services, self._discipline)
+        self._hosting.check_changed_definitions()
+
+    def _open_services(
+        self,
+        stored: Stored,
+        sources: Mapping[str, BackupSource],
+        adopts: bool,
+        handover: Handover | None,
+        now: float,
+    ) -> None:
+        """Create each service from its records. The parameters are those of `__init__`."""
+        start = self._start
+        single_spec = with_pins(start.definition, start.images.pins) if start else None
         for ledger, hosted, records in open_services(
-            stored, framework, only, self._ids, self._uninstall.record
+            stored, self._config, single_spec, self._ids, self._uninstall.record
         ):
             begin_from(ledger, sources)
             if adopts:
                 ledger.put_adoption(Adoption(since=now))
             if why_in_doubt(handover) is None:
+                # The service need not wait for offers that could show volumes its records lack.
                 ledger.observed.unrecorded.proven_current(now)
-            self._hosting.add(ledger, hosted, records, start)
+            self._hosting.add_service(ledger, hosted, records, start)
             self._drills.load(ledger.service.name, records)
-        self._drills.hold(now)
-        self._discipline = OfferDiscipline(services, limit, stored)
-        self._hosting.note_definitions()
+        self._drills.hold(now)  # marks the instances that a running drill has taken down
 
-    # -- the way in ---------------------------------------------------------------------------
+    # -- the interface for the engine -----------------------------------------------------------
 
     def step(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
-        """As `Core.step`: each core concerned decides once, and so does each after a second."""
-        self._cores.withdrawing = False
+        """Route the events, step the services that are due, and return the effects, writes first.
+
+        `now` is in seconds since the epoch. A service without events also steps regularly.
+        """
+        outbox = self._outbox
+        self._cores.has_pending_failed_calls = False
         for event in events:
-            self._take(event, now)
-        self._out.forget_calls()
-        self._hosting.tell_of_each_other()
-        for service, inbox in self._inboxes.turns(now):
-            self._cores.step(service, inbox, now)
-        self._hosting.define(self._ids, not self.launches, now)
+            self._on_event(event, now)
+        outbox.begin_step()
+
+        self._hosting.share_facts_between_services()
+        for service, service_events in self._inboxes.take_due_steps(now):
+            self._cores.step(service, service_events, now)
+        self._hosting.process_requests(self._ids, not self.launches, now)
         self._cores.run_drills(now)
-        self._discipline.step(self._out, self._cores.subscription is not None)
-        self._take_down(now)
-        if self._cores.subscription is not None:
-            self._out.effects.extend(self._failed_calls.step(now)[0])
-            self._out.effects += self._echo.end_step(now)
-        self._hosting.note_definitions()
-        only = self._start.definition.name if self._start else None
-        stored, calls = self._out.take(only)
-        stored, calls = self._uninstall.writes() | stored, [*self._update_framework(now), *calls]
-        self.may_lag = may_lag(calls, self._cores.withdrawing or self._failed_calls.open)
-        if self._uninstall.done:  # nothing is stored any more, not even an order that is refused
-            return calls
-        return [*(ef.Write(path, data) for path, data in stored.items()), *calls]
+        self._discipline.step(outbox, self._is_subscribed)
+        self._advance_uninstalls(now)
+        if self._is_subscribed:
+            declines, _ = self._failed_calls.step(now)
+            outbox.effects.extend(declines)
+            outbox.effects += self._echo.end_step(now)
+        self._hosting.check_changed_definitions()
+        return self._take_step_effects(now)
+
+    def _take_step_effects(self, now: float) -> list[ef.Effect]:
+        """Empty the outbox, and return the step's effects in the order for the engine."""
+        single_service = self._start.definition.name if self._start else None
+        writes, effects = self._outbox.take(single_service)
+        writes = self._uninstall.take_writes() | writes  # the uninstall is stored first
+        # UPDATE_FRAMEWORK goes first, because a call for a role that the master lacks is lost.
+        if self._try_register_framework_update(now):
+            effects = [ef.UpdateFramework(), *effects]
+        has_pending_failed_calls = self._cores.has_pending_failed_calls or self._failed_calls.open
+        self.may_lag = may_lag(effects, has_pending_failed_calls)
+        if self._uninstall.is_done:
+            return effects  # nothing is stored any more, not even a refused command
+        return [*(ef.Write(path, data) for path, data in writes.items()), *effects]
+
+    def _try_register_framework_update(self, now: float) -> bool:
+        """Return whether UPDATE_FRAMEWORK is due. If so, record it as sent."""
+        if self._uninstall.is_deregistering or not self._is_subscribed:
+            return False
+        return self._registration.try_register_update(self.config, self.roles, now)
 
     def view(self, now: float) -> FrameworkView:
-        """A picture of all services; of each as it was after its last step."""
-        views = self._views.all(now)
+        """Return a snapshot for the API. It shows each service as it was after its last step."""
+        views = self._views.current_views(now)
         return FrameworkView(
             framework_id=self.framework_id,
-            connected=self._cores.subscription is not None,
+            connected=self._is_subscribed,
             services=views,
             hosted=self._services.hosted,
-            held=self._discipline.held,
+            held=self._discipline.waiting_services,
             uninstall=self._uninstall.plan(views),
             removed=self._removed_services,
-            policy=self._hosting.admission,
-            definitions=self._views.definitions,
+            policy=self._hosting.admission_policy,
+            definitions=self._views.definitions_token,
             heard_until=self._echo.heard_until,
             master_version=self._cores.master_version,
         )
 
     @property
+    def _is_subscribed(self) -> bool:
+        return self._cores.subscription is not None
+
+    @property
     def config(self) -> Framework:
-        """What the master is told of the framework now; safe from any thread, as what follows."""
+        """The framework's settings for the master. With a single service, they follow svc.yml."""
         if self._start is None:
             return self._config
         (ledger,) = self._services.ledgers.values()
-        spec, known = self._config_of
+        # Both values are in one tuple, so that another thread never sees a mismatched pair.
+        spec, config = self._derived_config
         if spec is not ledger.service:
             spec = ledger.service
-            self._config_of = spec, (known := framework_of(spec))
-        return known
+            config = framework_of(spec)
+            self._derived_config = spec, config
+        return config
 
     @property
     def roles(self) -> tuple[str, ...]:
@@ -205,87 +289,93 @@ class FrameworkScheduler:
 
     @property
     def suppressed_roles(self) -> tuple[str, ...]:
-        """Those of them that want no offers."""
+        """The roles for which no service wants offers."""
         return self._services.suppressed_roles
 
     @property
     def framework_id(self) -> str | None:
-        """The id of the framework; None while Mesos does not know it."""
+        """The framework's id. None while Mesos does not know the framework."""
         return self._ids.current
 
     @property
     def deregisters(self) -> bool:
-        """Whether the framework is being torn down."""
-        return self._uninstall.deregisters
+        """Whether the uninstall has released all reservations, and tears the framework down."""
+        return self._uninstall.is_deregistering
 
     @property
     def launches(self) -> bool:
-        """Whether anything may still be launched."""
+        """Whether tasks may still be launched. False once the framework's uninstall has begun."""
         return self._uninstall.record is None
 
     @property
     def ended(self) -> bool:
-        """Whether there is no framework any more, and none is to be made."""
+        """Whether the framework is being uninstalled and has no id, so it must not subscribe."""
         return not self.launches and self.framework_id is None
 
     @property
     def unfinished(self) -> bool:
-        """Whether a service has work left, so that the next step is wanted at once."""
-        return self._inboxes.unfinished
+        """Whether a service has work left. The engine should then step again immediately."""
+        return self._inboxes.has_due_services
 
     def wakes_at(self, now: float) -> float:
-        """Return when a step is wanted although no event may come; `inf` if a tick will do."""
-        return self._cores.checks.wakes_at(now)
+        """Return when a step is needed even without an event; `inf` if the regular tick will do."""
+        return self._cores.record_checks.wakes_at(now)
 
     @property
     def confirms_records(self) -> bool:
-        """Whether the next leader may take the records of the last step for current."""
-        sees_all = (
-            self._cores.subscription is not None and self.launches and not self._discipline.held
-        )
-        return sees_all and self._cores.checks.all_confirm and not self._strays.has_found
+        """Whether the records are known to lack no task or reservation, as of the last step.
+
+        The next leading scheduler can then skip its own wait for the first offers.
+        """
+        if not self._is_subscribed or not self.launches:
+            return False
+        if self._discipline.waiting_services:  # they get no offers, so they cannot check them
+            return False
+        all_confirmed = self._cores.record_checks.are_all_confirmed
+        return all_confirmed and not self._strays.has_seen_unexplained_task
 
     def journalled(self) -> Iterator[ef.Journalled | ef.Log]:
-        """As `Core.journalled`, of all services, also of those that were removed."""
-        entries = [
-            replace(entry, service=name)
-            for name, service in self._services.items()
-            for entry in service.core.journalled()
-        ]
-        entries += [each for each in self._journal.commands if each not in entries]
+        """Yield the stored commands and task failures of all services, the oldest first.
+
+        This includes the commands that were kept of removed services.
+        """
+        entries: list[ef.Journalled | ef.Log] = []
+        for name, service in self._services.items():
+            entries += [replace(entry, service=name) for entry in service.core.journalled()]
+        entries += [command for command in self._journal.commands if command not in entries]
         yield from sorted(entries, key=lambda entry: entry.at)
 
-    # -- events -------------------------------------------------------------------------------
+    # -- routing of events ----------------------------------------------------------------------
 
-    def _take(self, event: ev.Event, now: float) -> None:
+    def _on_event(self, event: ev.Event, now: float) -> None:
+        """Handle the event, or queue it for the services that it concerns."""
         match event:
             case ev.OffersReceived(offers):
-                self._offers(offers, now)
+                self._on_offers(offers, now)
             case ev.StatusReceived(status) if is_echo(status.task_id):
-                waited = self._echo.came(status.task_id, self._inboxes.due, now)
-                for name in filter(self._services.__contains__, waited):
-                    self._inboxes.put(name, ev.Tick())
+                self._on_echo(status.task_id, now)
             case ev.EchoWanted():
                 self._echo.want(now)
             case ev.StatusReceived(status):
                 owner = self._services.owner_of(status.task_id)
                 if owner is None:
-                    self._stray(status, now)
+                    self._on_stray_status(status, now)
                 else:
                     self._inboxes.put(owner, event)
             case ev.OperationStatusReceived(status):
-                self._out.effects.extend(operation_acknowledged(status))
+                self._outbox.effects.extend(operation_acknowledged(status))
             case ev.CallFailed():
-                self._call_failed(event, now)
+                self._on_call_failed(event, now)
             case od.Command():
-                self._cores.command(event, now)
+                self._cores.on_command(event, now)
             case (
                 ev.DrillReported() | ev.FaultCommandEnded() | ev.DrillTold() | ev.DrillSiteChanged()
             ):
                 self._drills.take(event)
-            case ev.RoleAnswered():
-                if (asked := self._services.get(event.service)) is not None:
-                    self._cores.carry_out(asked, asked.role_answered(event, now))
+            case ev.RoleAnswered():  # an instance has said whether it is the primary; no Mesos role
+                service = self._services.get(event.service)
+                if service is not None:
+                    self._cores.collect_effects(service, service.on_role_answered(event, now))
             case (
                 ev.DisruptionAnswered()
                 | ev.StorageAnswered()
@@ -293,160 +383,155 @@ class FrameworkScheduler:
                 | ev.SwitchoverEnded()
                 | ev.Surveyed()
             ):
+                # This is the response to a request of one service, which may be removed by now.
                 if event.service in self._services:
                     self._inboxes.put(event.service, event)
             case od.DefineService() | ev.SchedulerStarted():
-                self._hosting.orders.append(event)
+                self._hosting.pending_requests.append(event)
             case ev.FrameworkRemoved():
-                self._removed()
+                self._on_framework_removed()
             case ev.Backlog():
-                self._cores.backlog = event  # it wakes nobody
+                self._cores.last_backlog = event  # each service gets it with its next step
             case _:
-                self._take_for_all(event)
+                self._on_general_event(event)
 
-    def _take_for_all(self, event: ev.Event) -> None:
+    def _on_general_event(self, event: ev.Event) -> None:
+        """Update the framework for an event that names no service, and pass the event on."""
         match event:
-            case ev.InverseOffersReceived(questions):
-                self._votes.ask((question.id for question in questions), self._services.staying())
+            case ev.InverseOffersReceived(inverse_offers):
+                offer_ids = (offer.id for offer in inverse_offers)
+                self._votes.open(offer_ids, self._services.not_uninstalling())
             case ev.InverseOfferRescinded(offer_id):
-                self._votes.void(offer_id)
+                self._votes.on_rescinded(offer_id)
             case ev.Subscribed():
-                self._cores.subscription = event
-                if why := why_unsupported(self._cores.master_version):
-                    self._out.effects.append(ef.Log(why, warning=True))
-                self._uninstall.subscribed()
-                self._failed_calls.clear()
-                self._votes.clear()
-                self._registration.subscribed()
-                self._cores.checks.begin(self._services)
-                self._for_all.subscribed()
-                if event.framework_id != self.framework_id:
-                    self._ids = self._ids.renewed(event.framework_id)
-                    self._out.writes[FRAMEWORK_PATH] = FRAMEWORK_IDS.to_json(self._ids)
+                self._on_subscribed(event)
             case ev.Disconnected():
                 self._echo.disconnected()
                 self._cores.subscription = None
                 self._failed_calls.clear()
                 self._votes.clear()
             case ev.ShortageChanged():
-                self._cores.shortage = event
+                self._cores.last_shortage = event
             case ev.PolicyRead(policy):
-                self._hosting.take_policy(policy, self.launches)
+                self._hosting.set_site_policy(policy, may_store=self.launches)
             case ev.AgentsDeactivated():
-                self._cores.deactivated = event
-        self._inboxes.put_all(event)
+                self._cores.last_deactivation = event
+        self._inboxes.distribute(event)
 
-    def _offers(self, offers: Sequence[Offer], now: float) -> None:
-        by_service: dict[str, OfferBatch] = {}
-        unwanted: list[str] = []
-        for name, batch in self._shares(offers):
-            if name is None:
-                unwanted += batch.by_id
-            elif name in by_service:  # all offers of a host must come in one event
-                by_service[name] = OfferBatch(by_service[name] + batch)
-            else:
-                by_service[name] = batch
-        for name, batch in by_service.items():
+    def _on_subscribed(self, event: ev.Subscribed) -> None:
+        self._cores.subscription = event
+        if reason := why_unsupported(self._cores.master_version):
+            self._outbox.effects.append(ef.Log(reason, warning=True))
+        self._uninstall.on_subscribed()
+        self._failed_calls.clear()
+        self._votes.clear()
+        self._registration.on_subscribed()
+        self._cores.record_checks.mark_unconfirmed(self._services)
+        self._reconciliation.on_subscribed()
+        if event.framework_id != self.framework_id:
+            self._ids = self._ids.renewed(event.framework_id)
+            self._outbox.writes[FRAMEWORK_PATH] = FRAMEWORK_IDS.to_json(self._ids)
+
+    def _on_offers(self, offers: Sequence[Offer], now: float) -> None:
+        routed = self._offer_router.route(offers)
+        for name, batch in routed.by_service.items():
             self._inboxes.put(name, ev.OffersReceived(batch, now))
-        if unwanted:
-            self._out.effects.append(ef.Decline(tuple(unwanted), REFUSE_SECONDS))
+        if routed.unwanted_ids:
+            self._outbox.effects.append(ef.Decline(tuple(routed.unwanted_ids), REFUSE_SECONDS))
 
-    def _shares(self, offers: Sequence[Offer]) -> Iterator[tuple[str | None, OfferBatch]]:
-        """Yield the offers with their service. Those of a shared role go to each in turn."""
-        for role, batch in OffersByRole.of(offers).batches.items():
-            every = self._services.wanting(role) or self._services.by_role.get(role, ())
-            names = [name for name in every if not self._discipline.holds(name)]
-            if len(names) < 2:
-                yield next(iter(names), None), batch
-                continue
-            shares: dict[str, list[Offer]] = {}
-            for hostname in dict.fromkeys(batch.hostnames.values()):
-                self._turns[role, hostname] += 1
-            for offer in batch:
-                name = names[self._turns[role, offer.hostname] % len(names)]
-                shares.setdefault(name, []).append(offer)
-            yield from ((name, OfferBatch(share)) for name, share in shares.items())
+    def _on_echo(self, task_id: str, now: float) -> None:
+        """Wake the services that have waited for the echo."""
+        for name in self._echo.came(task_id, self._inboxes.due_services, now):
+            if name in self._services:
+                self._inboxes.put(name, ev.Tick())
 
-    def _stray(self, status: TaskStatus, now: float) -> None:
-        effects = list(self._strays.heard(status, self._cores.subscription is not None, now))
-        if any(isinstance(effect, ef.Kill) for effect in effects):  # a fenced scheduler finds out
-            self._out.writes.setdefault(FRAMEWORK_PATH, FRAMEWORK_IDS.to_json(self._ids))
-        self._out.effects += effects
+    def _on_stray_status(self, status: TaskStatus, now: float) -> None:
+        """Handle the status update of a task that belongs to no service."""
+        effects = list(self._strays.on_status_update(status, self._is_subscribed, now))
+        if any(isinstance(effect, ef.Kill) for effect in effects):
+            # Force a write. It fails if another scheduler leads by now, and that stops the KILL.
+            self._outbox.writes.setdefault(FRAMEWORK_PATH, FRAMEWORK_IDS.to_json(self._ids))
+        self._outbox.effects += effects
 
-    def _call_failed(self, event: ev.CallFailed, now: float) -> None:
-        if isinstance(event.call, ef.TellExecutor):
-            return  # it is repeated until a report shows it
-        if asks_for_echo(event.call):
+    def _on_call_failed(self, event: ev.CallFailed, now: float) -> None:
+        """Pass the failure to the services that it concerns, or handle it for the framework."""
+        call = event.call
+        if isinstance(call, ef.TellExecutor):
+            return  # the message is repeated anyway, until the executor's report confirms it
+        if asks_for_echo(call):
             self._echo.failed(now)
             return
-        if isinstance(event.call, ef.AcceptInverse | ef.DeclineInverse):
-            self._votes.ask(event.call.offer_ids, self._services.staying())  # each answers anew
-            self._inboxes.put_all(event)
+        if isinstance(call, ef.AcceptInverse | ef.DeclineInverse):
+            # The call has combined the answers of all services. Each service must answer again.
+            self._votes.open(call.offer_ids, self._services.not_uninstalling())
+            self._inboxes.distribute(event)
             return
-        maker = self._out.maker_of(event.call)
-        if event.call == FOR_ALL:  # one has asked for all that wait for the answer
-            for name in self._for_all.failed():
-                if name != maker:
+
+        caller = self._outbox.service_that_made(call)
+        if call == FOR_ALL:  # other services rely on this call, too
+            for name in self._reconciliation.on_call_failed():
+                if name != caller:
                     self._inboxes.put(name, event)
-        if maker in self._services:
-            self._inboxes.put(maker, event)
+        if caller in self._services:
+            self._inboxes.put(caller, event)
             return
-        kind = type(event.call).__name__.upper()
-        self._out.effects.append(ef.Log(f"{kind} failed: {event.reason}"))
-        match event.call:
+
+        # The framework has made the call, or a service that is removed by now.
+        call_name = type(call).__name__.upper()
+        self._outbox.effects.append(ef.Log(f"{call_name} failed: {event.reason}"))
+        match call:
             case ef.Accept() | ef.Decline():
-                self._failed_calls.failed(event.call, (), now)
+                self._failed_calls.failed(call, (), now)
             case ef.UpdateFramework():
-                self._registration.failed(event.sent, now)
+                self._registration.on_call_failed(event.sent, now)
 
-    # -- services and the framework go --------------------------------------------------------
+    # -- the uninstall of services and of the framework -----------------------------------------
 
-    def _take_down(self, now: float) -> None:
-        """Bring removed services to their end after a time, and the framework to its own."""
-        going = [self._services[name] for name in self._services.in_order(self._services.going)]
-        if going and self._start is not None:
-            self._uninstall.begin(now)
+    def _advance_uninstalls(self, now: float) -> None:
+        """Remove the services whose uninstall is finished, or advance the framework's uninstall."""
+        services = self._services
+        uninstalling = [services[name] for name in services.oldest_first(services.uninstalling)]
+        if uninstalling and self._start is not None:
+            self._uninstall.begin(now)  # the framework ends with its single service
         if self._uninstall.record is None:
-            for service in going:
-                self._remove(service, now)
+            for service in uninstalling:
+                self._remove_if_finished(service, now)
             return
-        how_far = [service.ledger.uninstalling for service in self._services.values()]
-        subscribed = self._cores.subscription is not None
-        self._out.effects.extend(self._uninstall.step(how_far, subscribed, now))
-        if not self._uninstall.done and self._uninstall.deregisters and self.framework_id is None:
-            self._removed()
 
-    def _remove(self, service: HostedService, now: float) -> None:
-        """Forget a service that holds nothing any more, or that has had time enough for that."""
-        record, name = service.ledger.uninstalling, service.ledger.service.name
+        service_states = [service.ledger.uninstalling for service in services.values()]
+        self._outbox.effects.extend(self._uninstall.step(service_states, self._is_subscribed, now))
+        awaits_teardown = self._uninstall.is_deregistering and not self._uninstall.is_done
+        if awaits_teardown and self.framework_id is None:  # Mesos has nothing to tear down
+            self._on_framework_removed()
+
+    def _remove_if_finished(self, service: HostedService, now: float) -> None:
+        """Remove a service that has no reservations left. After the timeout, give them up first."""
+        record = service.ledger.uninstalling
+        name = service.ledger.service.name
         assert record is not None
         if self._removal_timeout is not None and now - record.at > self._removal_timeout:
-            self._out.effects += [
-                ef.Log(f"abandoned: {t}", name) for t in service.core.give_up(now)
-            ]
-        if record.deregistering:
-            self._removed_services = with_removed(self._removed_services, name, record)
-            self._out.writes |= self._journal.removed(name, service.ledger.journal.entries)
-            self._cores.carry_out(service, service.core.end())
-            text = "uninstalled: no reservations are left, and the records are deleted"
-            self._out.effects.append(ef.Log(text, name))
-            self._out.writes |= self._strays.give_up(service.ledger.given_up)
-            gone = service.deletions()  # in this order
-            self._out.writes = {
-                p: data for p, data in self._out.writes.items() if p not in gone
-            } | gone
-            self._cores.remove(name)
+            for message in service.core.give_up(now):
+                self._outbox.effects.append(ef.Log(f"abandoned: {message}", name))
+        if not record.deregistering:  # for a service, this flag means that no reservation is left
+            return
 
-    def _removed(self) -> None:
-        """The master has nothing of the framework any more."""
+        outbox = self._outbox
+        self._removed_services = with_removed_service(self._removed_services, name, record)
+        outbox.writes |= self._journal.on_service_removed(name, service.ledger.journal.entries)
+        self._cores.collect_effects(service, service.core.end())
+        text = "uninstalled: no reservations are left, and the records are deleted"
+        outbox.effects.append(ef.Log(text, name))
+        outbox.writes |= self._strays.add_given_up_ids(service.ledger.given_up)
+        # The order of the deletions matters. Updating an existing key would keep its old position
+        # in the dict, so the earlier writes to these paths are dropped first.
+        deletions = service.record_deletions()
+        other_writes = {path: data for path, data in outbox.writes.items() if path not in deletions}
+        outbox.writes = other_writes | deletions
+        self._cores.remove(name)
+
+    def _on_framework_removed(self) -> None:
+        """Finish the uninstall, because the master no longer has the framework."""
         self._cores.subscription = None
         for service in self._services.values():
-            self._cores.carry_out(service, service.core.end())
-        self._out.effects.extend(self._uninstall.removed())
-
-    def _update_framework(self, now: float) -> Iterator[ef.Effect]:
-        """Goes before all other calls: those for a role that the master does not know are lost."""
-        if self._uninstall.deregisters or self._cores.subscription is None:
-            return
-        if self._registration.tells(self.config, self.roles, now):
-            yield ef.UpdateFramework()
+            self._cores.collect_effects(service, service.core.end())
+        self._outbox.effects.extend(self._uninstall.on_framework_removed())

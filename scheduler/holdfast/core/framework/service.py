@@ -1,17 +1,33 @@
-"""One service of a framework: its records, and the core that decides for its definition.
+"""One service of a framework: its records, its core, and the updates of its definition.
 
-A core decides for one definition. Each update begins a new core on the same records, as a process
-would that starts with them.
+A *definition* is one version of the service's svc.yml, and the *target* is the definition that the
+service should run. The *ledger* holds the service's records in memory. The *core* makes the
+service's decisions, but only for one target. So each update creates a new core on the same ledger,
+just as a restarted scheduler would. `HostedService` holds the state that outlives the cores.
+
+An update has one of two causes:
+
+- An operator sends a svc.yml with a command (`DefineService`).
+- A scheduler of a single service is started with a changed svc.yml. `SchedulerStart` describes such
+  a *start*. This may be the leading scheduler itself, or a standby.
+
+Each update adds a *revision* to the service's history. The revision's *recipe* has the svc.yml and
+its variables, for a later rollback. *Settings* are the values of the variables in svc.yml.
+
+Most methods are generators of *effects* (writes, calls to Mesos, replies and log lines). They do
+their work only while `cores.py` reads the effects.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core import orders as od
 from holdfast.core.core import Core
 from holdfast.core.errors import CommandRefused, Outcome
+from holdfast.core.framework.record_deletion import record_deletions
 from holdfast.core.offers.revive import subscribed_roles
 from holdfast.core.parts import Memory
 from holdfast.core.records.ledger import TARGET_PATH, Ledger
@@ -46,82 +62,114 @@ from holdfast.service.recipe import Recipe, unpack_source
 from holdfast.service.settings.origins import hidden_defaults
 from holdfast.service.settings.present import PresentSettings
 from holdfast.service.used_variables import settings_in
-from holdfast.state.store import LAST_RECORD
-
-RECORD_FOLDERS = (
-    *("configs", "files", "intents", "journal", "paused", "plans", "pods", "retired", "starts"),
-    *("uninstall", "windows", "cordons", "backups", "moves", "evacuations", "replicated"),
-    "backup-runs",
-    "backup-results",
-    "triggers",
-    "drills",
-    "revisions",
-)
-"""Where a service may have had records; they stay, empty, in a store that has folders."""
 
 MakeCore = Callable[[Ledger, Sequence[str], Memory | None], Core]
-"""Makes the core of a service; the texts say why a changed definition was refused."""
+"""Creates a core from the ledger, the reasons why changed definitions were refused, and the state
+that the previous core hands over, if there was one."""
+
+
+class _PostponedStart(NamedTuple):
+    """A start that was refused because it asks again for an instance that is being removed.
+
+    Its update is tried again once the instance is gone.
+    """
+
+    start: SchedulerStart
+    """The start with the text of its svc.yml, which the stored record lacks."""
+    previous_start: SchedulerStart | None
+    """The same scheduler's start before that one. None if it is unknown."""
 
 
 class HostedService:
-    """What is decided for one service, update after update, and where it has records."""
+    """A service of the framework, across all updates of its definition."""
 
     def __init__(
         self,
         ledger: Ledger,
-        make: MakeCore,
-        known: Callable[[], list[ev.Event]],
+        make_core: MakeCore,
+        events_for_new_core: Callable[[], list[ev.Event]],
         *,
         hosted: Hosted | None = None,
         start: SchedulerStart | None = None,
         stored: Stored,
         policy: Policy,
     ) -> None:
-        """`known` returns what a new core must be told: the subscription, and missing secrets.
-
-        The definition is that of `hosted`, if an operator added the service to the framework; else
-        it was given at the `start` of the scheduler that leads. `stored` are its records.
-        """
+        """Open the service. `stored` are its records, and `start` is this scheduler's start."""
         self.ledger = ledger
         self.name = ledger.service.name
         self.hosted = hosted
-        self.stepped = 0.0
-        self._make = make
-        self._known = known
-        self._scheduler = start.scheduler if start else ""
+        """The svc.yml that an operator has sent. None for the single service of a framework."""
+        self.last_step_at = 0.0
+        """When the core took its last step, in seconds since the epoch."""
+        self._make_core = make_core
+        self._events_for_new_core = events_for_new_core
+        """Returns the earlier events that a new core needs, such as the current subscription."""
+        self._scheduler_name = start.scheduler if start else ""
         self._history = History(stored)
+
         stored_settings = None
         if start is not None and start.stands_in:
-            start, stored_settings = None, self._history.settings_of(ledger.target_id)
-        self._start = start
-        self._starts: dict[str, tuple[SchedulerStart, SchedulerStart | None]] = {}
-        """The refused start of each scheduler with its files, and the start before, if known."""
-        self._stored = set(stored)
-        self._policy = policy
-        self._own_commands = command_ids(start.definition) if start else frozenset()
-        self._stored_commands = stored_file_commands(stored)
-        # Before this start replaces the last one, whose file the target may come from.
-        self._file_commands = still_used(self._stored_commands, ledger)
-        self._leaders = EndpointLeaders(ledger, stored)
-        self._ordered = False
-        self._view: View | None = None
-        self._settings = KeptSettings(ledger, stored, start, stored_settings)
-        hidden = self._hidden_defaults(start) if start and ledger.uninstalling is None else ""
-        if ledger.uninstalling is None and (stored or start):  # else `added` begins the history
-            self._open_history(is_new=TARGET_PATH not in stored)
-        self._taken = [] if start is None else [self._take_start(start, leads=True)]
-        if hidden:
-            self._taken.append(StartResult(hidden, warning=True))
-        self._begin(None)
+            # The scheduler has refused its own svc.yml, and runs the stored definition instead.
+            start = None
+            stored_settings = self._history.settings_of(ledger.target_id)
+        self._own_start = start
+        """This scheduler's start. None if this scheduler brings no svc.yml for the service."""
+        self._postponed_starts: dict[str, _PostponedStart] = {}
+        """The starts whose update waits, by the scheduler's name."""
+        self._stored_paths = set(stored)
+        """The paths of the service's records, so that all can be deleted with the service."""
 
-    def _hidden_defaults(self, start: SchedulerStart) -> str:
-        """Return a warning if the scheduler's variables hide changed defaults of its file."""
+        # A definition can have shell commands that run on the scheduler's machine. A command is
+        # trusted if it comes from a file that a scheduler of the service was started with.
+        self._scheduler_policy = policy
+        """What the scheduler's options allow a definition to do."""
+        self._own_command_ids = command_ids(start.definition) if start else frozenset()
+        """The commands in this scheduler's svc.yml."""
+        self._stored_command_ids = stored_file_commands(stored)
+        """The trusted commands as they were last written."""
+        # Compute this before the new start replaces the stored one, whose file may be the target.
+        self._trusted_command_ids = still_used(self._stored_command_ids, ledger)
+
+        self._leaders = EndpointLeaders(ledger, stored)
+        """Tracks which instance is the leader, such as a database's primary, of each endpoint."""
+        self._was_updated_by_command = False
+        """Whether an operator's command has changed the target since this scheduler leads."""
+        self._view: View | None = None
+        """The cached snapshot for the API. None if it must be built again."""
+        self._settings = KeptSettings(ledger, stored, start, stored_settings)
+        self._unreported_results: list[StartResult] = []
+        """The results of starts that are not yet in the log and in the journal of commands."""
+        self._process_own_start(stored)
+        self._create_core(None)
+
+    def _process_own_start(self, stored: Stored) -> None:
+        """Bring the history up to date, and update the service if this scheduler's file asks so."""
+        start = self._own_start
+        defaults_warning = ""
+        if self.ledger.uninstalling is None:
+            if start:
+                defaults_warning = self._hidden_defaults_warning(start)
+            if stored or start:  # for a service that an operator adds, `on_added` does this
+                self._open_history(is_new_service=TARGET_PATH not in stored)
+        if start is not None:
+            self._unreported_results.append(self._process_start(start, leads=True))
+        if defaults_warning:
+            self._unreported_results.append(StartResult(defaults_warning, warning=True))
+
+    def _hidden_defaults_warning(self, start: SchedulerStart) -> str:
+        """Return a warning if svc.yml has a new default that a set value overrides; else ""."""
         revisions = self._history.revisions
-        source = unpack_source(revisions[-1].recipe) if revisions and start.yaml else None
-        if source is None or source[0] == start.yaml or start.settings is None:
+        if not revisions or not start.yaml:
             return ""
-        found = hidden_defaults(self._history.settings_of(self.ledger.target_id), start.settings)
-        if not (names := ", ".join(each.name for each in found if each.is_new)):
+        last_source = unpack_source(revisions[-1].recipe)
+        if last_source is None or start.settings is None:
+            return ""
+        last_yaml, _ = last_source
+        if last_yaml == start.yaml:
+            return ""
+        defaults = hidden_defaults(self._history.settings_of(self.ledger.target_id), start.settings)
+        names = ", ".join(default.name for default in defaults if default.is_new)
+        if not names:
             return ""
         return (
             f"The svc.yml of {start.scheduler} has another default of {names}, which does not"
@@ -129,96 +177,82 @@ class HostedService:
             " set the scheduler's variable to it"
         )
 
-    def _open_history(self, is_new: bool) -> None:
-        """Make the last revision that of the target, with the best source that is known."""
-        spec, config, start = self.ledger.service, self.ledger.target_id, self._start
+    def _open_history(self, is_new_service: bool) -> None:
+        """Make the history end with a revision of the target, with the best available recipe."""
+        target = self.ledger.service
+        target_id = self.ledger.target_id
+        start = self._own_start
         settings = self._settings.present()
-        recipe = self._recipe(self.hosted, settings)
-        if start and start.yaml and settings == start.settings and same(start.definition, spec):
-            recipe = Recipe(spec, start.yaml, start.variables)
-        if start and is_new:
-            self._history.add(config, recipe, INSTALL, start.scheduler)
-        elif not self._history.ends_with(config):
-            self._history.add(config, recipe, FOUND)
+        recipe = self._recipe_of_target(self.hosted, settings)
+        if start and start.yaml and settings == start.settings and same(start.definition, target):
+            recipe = Recipe(target, start.yaml, start.variables)
+
+        if start and is_new_service:
+            self._history.add(target_id, recipe, INSTALL, start.scheduler)
+        elif not self._history.ends_with(target_id):
+            self._history.add(target_id, recipe, FOUND)
         elif start and recipe.yaml:
             self._history.amend(replace(recipe, undone=self._history.undone))
 
-    def _recipe(self, source: Hosted | None, settings: PresentSettings | None) -> Recipe:
-        spec = self.ledger.service
+    def _recipe_of_target(self, source: Hosted | None, settings: PresentSettings | None) -> Recipe:
+        """Return the target's recipe. Without a svc.yml in `source`, it has only the `settings`."""
+        target = self.ledger.service
         if source is None or not source.yaml:
-            return Recipe(spec, kept=settings and replace(settings, at_hand=False))
+            if settings is not None:
+                # A later reader of the recipe may not have this scheduler's secret values.
+                settings = replace(settings, at_hand=False)
+            return Recipe(target, kept=settings)
         if self.hosted is not None:
-            return Recipe(spec, source.yaml, source.environment)
-        # A file of variables may also have the secrets of the scheduler itself.
-        return Recipe(spec, source.yaml, settings_in(source.yaml, source.environment))
+            return Recipe(target, source.yaml, source.environment)
+        # The variables of a single service may include the secrets of the scheduler itself. So keep
+        # only the variables that svc.yml uses.
+        return Recipe(target, source.yaml, settings_in(source.yaml, source.environment))
 
-    def _take_start(self, start: SchedulerStart, leads: bool) -> StartResult:
-        former, last = self.ledger.target_id, self.ledger.starts.get(start.scheduler)
-        taken = take_start(self.ledger, start, leads, self._settings.refusals(start), self.policy)
-        stored = self.ledger.starts.get(start.scheduler)
-        is_refused = stored and stored.refused and same(stored.definition, start.definition)
-        if is_refused and takes_back(self.ledger, start.definition):
-            is_repeated = last is not None and same(last.definition, start.definition)
-            self._starts[start.scheduler] = start, None if is_repeated else last
-        return self._after_start(start, last, former, taken)
-
-    def _repeat_starts(self, now: float) -> Iterator[ef.Effect]:
-        """Carry out the updates that were refused until an instance had left."""
-        for start, last in sorted(self._starts.values(), key=lambda each: -each[0].since):
-            if not self.core.withdrawing and is_due_again(self.ledger, start):
-                del self._starts[start.scheduler]
-                former, refusals = self.ledger.target_id, self._settings.refusals(start)
-                taken = update_by_start(self.ledger, start, refusals, self.policy)
-                self._taken.append(self._after_start(start, last, former, taken))
-                yield from self._tell(now)
-                yield from self._go_on(now)
-
-    def _after_start(
-        self, start: SchedulerStart, last: SchedulerStart | None, former: str, taken: StartResult
-    ) -> StartResult:
-        """Store the revision and the settings, if the start has replaced the target `former`."""
-        if self.ledger.target_id == former:
-            return taken
-        undone = undone_by(start, last, self._history.revisions)
-        recipe = Recipe(self.ledger.service, start.yaml, start.variables, undone=undone)
-        self._history.add(self.ledger.target_id, recipe, START, start.scheduler)
-        if undone:
-            text = f"Old values return: {undone.names}. To undo that, type `{undone.command}`"
-            taken = replace(taken, text=f"{taken.text}. {text}", warning=True)
-        if lost := self._settings.started(start, former):
-            return replace(taken, text=f"{taken.text}. {lost}", warning=True)
-        return taken
-
-    def _begin(self, memory: Memory | None) -> None:
-        """Go on with the definition that the records have now."""
+    def _create_core(self, memory: Memory | None) -> None:
+        """Create a core for the ledger's current target. `memory` comes from the previous core."""
         self.ledger.begin_anew()
         self._leaders.follow()
-        self._refused = self._refusals()
-        self._target_id = self.ledger.target_id
-        self.core = self._make(self.ledger, self._refused, memory)
+        self._core_definition_errors = self._definition_errors()
+        """The refusals of starts that the current core was created with."""
+        self._core_target_id = self.ledger.target_id
+        """The id of the target that the current core was created for."""
+        self.core = self._make_core(self.ledger, self._core_definition_errors, memory)
         self.roles = subscribed_roles(self.ledger)
-        self._left_roles = set(self.ledger.index.left_roles)
-        self._note_difference()
+        """The Mesos roles for which the service takes offers."""
+        self._retired_roles = set(self.ledger.index.left_roles)
+        """The roles of the reservations that instances have left. `roles` depends on them."""
+        self._update_definition_warning()
 
-    def _refusals(self) -> list[str]:
-        return [text for start in self.ledger.starts.values() for text in start.refused]
+    def _definition_errors(self) -> list[str]:
+        """Return the reasons why the latest starts of the service's schedulers were refused."""
+        return [reason for start in self.ledger.starts.values() for reason in start.refused]
 
-    def _note_difference(self) -> None:
-        other = None
-        # After an order the operator knows: the file on disk may be the one that he ordered.
-        if self._start is not None and self.ledger.uninstalling is None and not self._ordered:
-            last = self.ledger.starts.get(self._start.scheduler)
-            other = other_definition(self.ledger.service, last, self._start)
-        self._notes = () if other is None else (other,)
+    def _update_definition_warning(self) -> None:
+        """Set the warning that this scheduler's svc.yml differs from the target, or clear it."""
+        start = self._own_start
+        warning = None
+        # After an update by command, the operator knows of the difference. Also, the file on disk
+        # may by now be the one that the operator has sent.
+        if (
+            start is not None
+            and self.ledger.uninstalling is None
+            and not self._was_updated_by_command
+        ):
+            stored_start = self.ledger.starts.get(start.scheduler)
+            warning = other_definition(self.ledger.service, stored_start, start)
+        self._definition_warnings = () if warning is None else (warning,)
+
+    # -- the state of the service ---------------------------------------------------------------
 
     @property
-    def _held(self) -> bool:
-        last = self.ledger.starts.get(self._scheduler)
-        return last is not None and last.held
+    def _ready_made_update_waits(self) -> bool:
+        """Whether Holdfast ships a newer svc.yml for the service, which it does not run yet."""
+        stored_start = self.ledger.starts.get(self._scheduler_name)
+        return stored_start is not None and stored_start.held
 
-    def refusal(self, command: od.Command) -> str | None:
-        """Return why an instance must not move: a former definition may fail at a new address."""
-        if not (self._held and isinstance(command, od.MovePod | od.EmptyHost)):
+    def why_move_refused(self, command: od.Command) -> str | None:
+        """Return a refusal if the command moves instances that may fail at a new address."""
+        if not self._ready_made_update_waits or not isinstance(command, od.MovePod | od.EmptyHost):
             return None
         return (
             f"{self.ledger.service.name} runs with the ready-made definition of an earlier release,"
@@ -227,25 +261,25 @@ class HostedService:
         )
 
     @property
-    def grows(self) -> bool:
-        """Whether it is deployed for the first time."""
+    def is_in_first_deployment(self) -> bool:
+        """Whether the service has never been completely deployed, and is not being uninstalled."""
         return self.ledger.deployed is None and self.ledger.uninstalling is None
 
     @property
     def policy(self) -> Policy:
-        """The scheduler's policy, with the commands from the files of this service."""
-        commands = self._file_commands | self._own_commands
-        return replace(self._policy, from_files=commands, site=self.ledger.policy.site)
+        """What a definition of this service may do, including its trusted shell commands."""
+        trusted_ids = self._trusted_command_ids | self._own_command_ids
+        return replace(self._scheduler_policy, from_files=trusted_ids, site=self.ledger.policy.site)
 
     def view(self, now: float) -> View:
-        """Return a picture of the service as it was after its last step."""
+        """Return an immutable snapshot of the service as it was after its last step."""
         if self._view is None:
             view = self.core.view(now)
             self._view = replace(
                 view,
-                notes=(*view.notes, *self._notes),
-                held=self._held,
-                present_settings=self._settings.present(self._held),
+                notes=(*view.notes, *self._definition_warnings),
+                held=self._ready_made_update_waits,
+                present_settings=self._settings.present(self._ready_made_update_waits),
                 revisions=self._history.revisions,
                 undone=self._history.undone,
                 policy=self.policy,
@@ -253,148 +287,243 @@ class HostedService:
             )
         return self._view
 
+    # -- steps ----------------------------------------------------------------------------------
+
     def step(self, events: Iterable[ev.Event], now: float) -> Iterator[ef.Effect]:
-        """As `Core.step`."""
-        yield from self._tell(now)
-        yield from self._step(events, now)
-        yield from self._repeat_starts(now)
+        """Let the core process the events, and carry out the postponed updates that are due."""
+        yield from self._report_start_results(now)
+        yield from self._step_core(events, now)
+        yield from self._retry_postponed_starts(now)
 
-    def _step(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
-        if roles := self._leaders.roles(now):
-            self.core.know_roles(roles)
-        effects = self.core.step(events, now)
-        if self._left_roles != self.ledger.index.left_roles.keys():
-            self._left_roles = set(self.ledger.index.left_roles)
+    def _step_core(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
+        """Step the core. Return its effects, with the writes for the state that outlives it."""
+        if endpoint_roles := self._leaders.roles(now):
+            self.core.know_roles(endpoint_roles)
+        core_effects = self.core.step(events, now)
+        if self._retired_roles != self.ledger.index.left_roles.keys():
+            self._retired_roles = set(self.ledger.index.left_roles)
             self.roles = subscribed_roles(self.ledger)
-        self.stepped, self._view = now, None
-        return [
-            *self._keep_file_commands(),
-            *self._settings.writes(),
-            *effects,
-            # After the target: if a large commit is cut, no revision tells of a lost update.
-            *(self._history.writes(now) if self.ledger.uninstalling is None else ()),
-            *self._leaders.step(now),
-        ]
+        self.last_step_at = now
+        self._view = None
 
-    def role_answered(self, event: ev.RoleAnswered, now: float) -> Iterator[ef.Effect]:
-        """Take in whether an instance leads. The core is not concerned, so it takes no step."""
-        before = self._leaders.status
+        effects = [*self._update_trusted_commands(), *self._settings.writes(), *core_effects]
+        if self.ledger.uninstalling is None:
+            # The history is written after the target. If a large commit breaks off between two
+            # transactions, no revision then describes an update that was lost.
+            effects.extend(self._history.writes(now))
+        effects.extend(self._leaders.step(now))
+        return effects
+
+    def _update_trusted_commands(self) -> Iterator[ef.Effect]:
+        """Recompute which shell commands are trusted, and yield the record if it has changed."""
+        if self._own_start is None or self.ledger.uninstalling is not None:
+            return
+        candidate_ids = self._trusted_command_ids | self._own_command_ids
+        self._trusted_command_ids = still_used(candidate_ids, self.ledger)
+        if self._trusted_command_ids != self._stored_command_ids:
+            self._stored_command_ids = self._trusted_command_ids
+            yield ef.Write(FILE_COMMANDS_PATH, file_commands_to_json(self._trusted_command_ids))
+
+    def _step_after_update(self, now: float) -> Iterator[ef.Effect]:
+        """Replace the core if the target or the refusals have changed. Step, to store changes."""
+        events: list[ev.Event] = []
+        has_new_target = self.ledger.target_id != self._core_target_id
+        if has_new_target or self._definition_errors() != self._core_definition_errors:
+            unanswered_events = self.core.take_deferred()
+            self._create_core(self.core.memory)
+            events = [*self._events_for_new_core(), *unanswered_events]
+        self._update_definition_warning()
+        yield from self._step_core(events, now)
+
+    # -- the leaders of endpoints ---------------------------------------------------------------
+
+    def on_role_answered(self, event: ev.RoleAnswered, now: float) -> Iterator[ef.Effect]:
+        """Record an instance's answer to whether it leads. This needs no step of the core."""
+        previous_status = self._leaders.status
         self._leaders.heard(event.endpoint, event.answer, now)
         yield from self._leaders.step(now)
-        if self._leaders.status != before:
+        if self._leaders.status != previous_status:
             self._view = None
 
     def set_leader(self, command: od.SetLeader, now: float) -> Iterator[ef.Effect]:
-        """Carry out an operator's decision on the leader of an endpoint, and answer it. The
-        next `step` yields its records."""
+        """Apply an operator's choice of an endpoint's leader, and yield the reply.
+
+        The next `step` yields the changed records.
+        """
         if self.ledger.uninstalling is not None:
             text = f"{self.ledger.service.name} is being uninstalled and accepts no other commands"
             yield ef.Reply(command.id, Outcome.CONFLICT, {"message": text})
             return
         try:
-            outcome, text = Outcome.DONE, self._leaders.set_leader(command.target, command.instance)
+            text = self._leaders.set_leader(command.target, command.instance)
+            outcome = Outcome.DONE
         except CommandRefused as refusal:
-            outcome, text = refusal.outcome, str(refusal)
+            text = str(refusal)
+            outcome = refusal.outcome
         reply = ef.Reply(command.id, outcome, {"message": text})
-        yield from (reply, self.ledger.journal_command(command.by, command.words(), reply, now))
+        journal_entry = self.ledger.journal_command(command.by, command.words(), reply, now)
+        yield reply
+        yield journal_entry
 
-    def _keep_file_commands(self) -> Iterator[ef.Effect]:
-        if self._start is None or self.ledger.uninstalling is not None:
-            return
-        self._file_commands = still_used(self._file_commands | self._own_commands, self.ledger)
-        if self._file_commands != self._stored_commands:
-            self._stored_commands = self._file_commands
-            yield ef.Write(FILE_COMMANDS_PATH, file_commands_to_json(self._file_commands))
+    # -- updates by the start of a scheduler ----------------------------------------------------
 
-    # -- another definition -------------------------------------------------------------------
+    def on_standby_started(self, start: SchedulerStart, now: float) -> Iterator[ef.Effect]:
+        """Record the start of another scheduler, and update the service if the start asks so."""
+        if self.ledger.uninstalling is None:
+            self._unreported_results.append(self._process_start(start, leads=False))
+            yield from self._report_start_results(now)
+            yield from self._step_after_update(now)
 
-    def added(
-        self, order: od.DefineService, now: float, warning: str | None
+    def _process_start(self, start: SchedulerStart, leads: bool) -> StartResult:
+        """Record a start, and carry out, postpone or refuse the update that it asks for.
+
+        `leads` is True for this scheduler's own start, and False for a standby's.
+        """
+        old_target_id = self.ledger.target_id
+        previous_start = self.ledger.starts.get(start.scheduler)
+        result = take_start(self.ledger, start, leads, self._settings.refusals(start), self.policy)
+
+        stored_start = self.ledger.starts.get(start.scheduler)
+        was_refused = (
+            stored_start is not None
+            and bool(stored_start.refused)
+            and same(stored_start.definition, start.definition)
+        )
+        if was_refused and takes_back(self.ledger, start.definition):
+            is_repeat = previous_start is not None and same(
+                previous_start.definition, start.definition
+            )
+            postponed = _PostponedStart(start, None if is_repeat else previous_start)
+            self._postponed_starts[start.scheduler] = postponed
+        return self._record_update_by_start(start, previous_start, old_target_id, result)
+
+    def _retry_postponed_starts(self, now: float) -> Iterator[ef.Effect]:
+        """Carry out the postponed updates that have become possible, the newest start first."""
+        newest_first = sorted(self._postponed_starts.values(), key=lambda item: -item.start.since)
+        for start, previous_start in newest_first:
+            # A failed launch with the old definition may still arrive. That is settled first.
+            if self.core.withdrawing or not is_due_again(self.ledger, start):
+                continue
+            del self._postponed_starts[start.scheduler]
+            old_target_id = self.ledger.target_id
+            refusals = self._settings.refusals(start)
+            result = update_by_start(self.ledger, start, refusals, self.policy)
+            result = self._record_update_by_start(start, previous_start, old_target_id, result)
+            self._unreported_results.append(result)
+            yield from self._report_start_results(now)
+            yield from self._step_after_update(now)
+
+    def _record_update_by_start(
+        self,
+        start: SchedulerStart,
+        previous_start: SchedulerStart | None,
+        old_target_id: str,
+        result: StartResult,
+    ) -> StartResult:
+        """Record the revision and the settings, if the start has changed the target.
+
+        Return `result`, with a warning if the start has reverted or replaced values of settings.
+        """
+        if self.ledger.target_id == old_target_id:
+            return result
+        reverted = undone_by(start, previous_start, self._history.revisions)
+        recipe = Recipe(self.ledger.service, start.yaml, start.variables, undone=reverted)
+        self._history.add(self.ledger.target_id, recipe, START, start.scheduler)
+        if reverted:
+            text = f"Old values return: {reverted.names}. To undo that, type `{reverted.command}`"
+            result = replace(result, text=f"{result.text}. {text}", warning=True)
+        settings_warning = self._settings.started(start, old_target_id)
+        if settings_warning:
+            result = replace(result, text=f"{result.text}. {settings_warning}", warning=True)
+        return result
+
+    def _report_start_results(self, now: float) -> Iterator[ef.Effect]:
+        """Log the results of starts. Also journal each start that has asked for an update."""
+        results = self._unreported_results
+        self._unreported_results = []
+        for result in results:
+            if result.text:
+                yield ef.Log(result.text, warning=result.warning)
+            if result.outcome is not None:
+                reply = self._make_reply("", UpdateAnswer(result.outcome, result.text))
+                description = (od.Verb.UPDATE_START, self.ledger.service.name)
+                yield self.ledger.journal_command(result.by, description, reply, now)
+
+    # -- an operator's command to add or update the service -------------------------------------
+
+    def on_added(
+        self, command: od.DefineService, now: float, warning: str | None
     ) -> Iterator[ef.Effect]:
-        """Answer the order that added the service, with the `warning` if any, and begin."""
+        """Store the new service, reply to the command with `warning`, and take the first step."""
         name = self.ledger.service.name
-        yield ef.Write(HOSTED_PATH, HOSTED.to_json(order.hosted))
-        self._history.add(
-            self.ledger.target_id, self._recipe(order.hosted, None), INSTALL, order.by
-        )
-        text = (
-            f"{name} was added. Its URL ends with /v1/service/{service_key(name)}: there `holdfast"
-            " plan show deploy` shows the progress"
-        )
-        if order.adopts:
+        yield ef.Write(HOSTED_PATH, HOSTED.to_json(command.hosted))
+        recipe = self._recipe_of_target(command.hosted, None)
+        self._history.add(self.ledger.target_id, recipe, INSTALL, command.by)
+        if command.adopts:
             text = f"{name} was added, and starts nothing. Next, type `holdfast adopt plan`"
-        yield from self._answer(
-            od.Verb.SERVICE_ADD, order, UpdateAnswer(Outcome.DONE, text), now, warning
-        )
-        yield from self._step(self._known(), now)
+        else:
+            text = (
+                f"{name} was added. Its URL ends with /v1/service/{service_key(name)}: there"
+                " `holdfast plan show deploy` shows the progress"
+            )
+        answer = UpdateAnswer(Outcome.DONE, text)
+        yield from self._reply_and_journal(od.Verb.SERVICE_ADD, command, answer, now, warning)
+        yield from self._step_core(self._events_for_new_core(), now)
 
-    def define(
-        self, order: od.DefineService, now: float, warning: str | None
+    def on_update_command(
+        self, command: od.DefineService, now: float, warning: str | None
     ) -> Iterator[ef.Effect]:
-        """Carry out an operator's order for another definition, and answer it as `added` does."""
-        answer = ordered_update(self.ledger, order.spec, order.former, self.policy)
-        self._ordered |= answer.changed
+        """Carry out or refuse the update, and reply. A successful reply includes `warning`."""
+        answer = ordered_update(self.ledger, command.spec, command.former, self.policy)
+        self._was_updated_by_command |= answer.changed
         if answer.outcome is Outcome.DONE:
-            answer = self._accepted(order, answer)
-        if answer.changed and self._start is not None:
-            # Perhaps the file of this scheduler is the service's now.
-            take_start(self.ledger, self._start, leads=True, policy=self.policy)
+            answer = self._record_update_by_command(command, answer)
+        if answer.changed and self._own_start is not None:
+            # Evaluate this scheduler's start again: its svc.yml may have become the target.
+            take_start(self.ledger, self._own_start, leads=True, policy=self.policy)
         if answer.outcome is Outcome.DONE and self.hosted is not None:
-            self.hosted = order.hosted
-            yield ef.Write(HOSTED_PATH, HOSTED.to_json(order.hosted))
-        yield from self._answer(od.Verb.UPDATE_START, order, answer, now, warning)
-        yield from self._go_on(now)
+            self.hosted = command.hosted
+            yield ef.Write(HOSTED_PATH, HOSTED.to_json(command.hosted))
+        yield from self._reply_and_journal(od.Verb.UPDATE_START, command, answer, now, warning)
+        yield from self._step_after_update(now)
 
-    def _accepted(self, order: od.DefineService, answer: UpdateAnswer) -> UpdateAnswer:
-        """Store the settings and the revision of an accepted order, and complete its answer."""
-        recipe, text = self._recipe(order.hosted, order.settings), answer.text
-        if only_settings := self._keep_settings(order, answer.changed):
-            text = f"the settings of {self.name} are stored. They do not change its definition"
-            text += ", so nothing restarts"
-        if answer.changed or only_settings:
-            cause = f"rollback to {order.rollback}" if order.rollback else UPDATE
-            self._history.add(self.ledger.target_id, recipe, cause, order.by)
-            text = f"Rollback to revision {order.rollback}: {text}" if order.rollback else text
+    def _record_update_by_command(
+        self, command: od.DefineService, answer: UpdateAnswer
+    ) -> UpdateAnswer:
+        """Record the settings and the revision of an accepted update. Return the final answer."""
+        recipe = self._recipe_of_target(command.hosted, command.settings)
+        text = answer.text
+        changes_only_settings = self._record_settings(command, answer.changed)
+        if changes_only_settings:
+            text = (
+                f"the settings of {self.name} are stored. They do not change its definition, so"
+                " nothing restarts"
+            )
+        if answer.changed or changes_only_settings:
+            cause = UPDATE
+            if command.rollback:
+                cause = f"rollback to {command.rollback}"
+                text = f"Rollback to revision {command.rollback}: {text}"
+            self._history.add(self.ledger.target_id, recipe, cause, command.by)
         elif recipe.yaml:
             self._history.amend(recipe)
         return replace(answer, text=text)
 
-    def _keep_settings(self, order: od.DefineService, changed: bool) -> bool:
-        """Take the settings of an accepted order; return whether `-o` has changed nothing else."""
+    def _record_settings(self, command: od.DefineService, definition_changed: bool) -> bool:
+        """Record the settings of an accepted update.
+
+        Return True if the operator has changed settings with `-o`, but the definition is the same.
+        """
         if self.hosted is None:
-            return self._settings.ordered(order.settings, changed) and not changed
-        differs = order.hosted.environment != self.hosted.environment
-        return bool(order.settings and order.settings.keep and differs and not changed)
+            settings_changed = self._settings.ordered(command.settings, definition_changed)
+        else:
+            # The settings of a service that an operator has added are stored with its svc.yml.
+            uses_option_o = command.settings is not None and command.settings.keep
+            values_differ = command.hosted.environment != self.hosted.environment
+            settings_changed = uses_option_o and values_differ
+        return settings_changed and not definition_changed
 
-    def started(self, start: SchedulerStart, now: float) -> Iterator[ef.Effect]:
-        """Another scheduler of the service was started, which may order an update."""
-        if self.ledger.uninstalling is None:
-            self._taken.append(self._take_start(start, leads=False))
-            yield from self._tell(now)
-            yield from self._go_on(now)
-
-    def _go_on(self, now: float) -> Iterator[ef.Effect]:
-        """Begin a new core, if the definition is another one, and have all changes stored."""
-        known: list[ev.Event] = []
-        if (self.ledger.target_id, self._refusals()) != (self._target_id, self._refused):
-            deferred = self.core.take_deferred()
-            self._begin(self.core.memory)
-            known = [*self._known(), *deferred]
-        self._note_difference()
-        yield from self._step(known, now)
-
-    def _tell(self, now: float) -> Iterator[ef.Effect]:
-        """Tell what came of starts of schedulers."""
-        taken, self._taken = self._taken, []
-        for each in taken:
-            if each.text:
-                yield ef.Log(each.text, warning=each.warning)
-            if each.outcome is not None:
-                reply = self._reply("", UpdateAnswer(each.outcome, each.text))
-                words = (od.Verb.UPDATE_START, self.ledger.service.name)
-                yield self.ledger.journal_command(each.by, words, reply, now)
-
-    def _answer(
+    def _reply_and_journal(
         self,
         verb: od.Verb,
         command: od.DefineService,
@@ -402,39 +531,40 @@ class HostedService:
         now: float,
         warning: str | None,
     ) -> Iterator[ef.Effect]:
-        """Answer the command, and add it to the journal."""
-        done, name = answer.outcome is Outcome.DONE, self.ledger.service.name
-        if done and warning is not None:
+        """Yield the reply to the command, its log lines, and its entry in the journal."""
+        name = self.ledger.service.name
+        succeeded = answer.outcome is Outcome.DONE
+        if succeeded and warning is not None:
             yield ef.Log(warning, warning=True)
-        reply = self._reply(command.id, answer, warning)
-        journalled = self.ledger.journal_command(command.by, (verb, name), reply, now)
+        reply = self._make_reply(command.id, answer, warning)
+        journal_entry = self.ledger.journal_command(command.by, (verb, name), reply, now)
         yield reply
-        if done:
+        if succeeded:
             yield ef.Log(f"operator: {verb} {name}")
-        yield journalled
+        yield journal_entry
 
-    def _reply(self, id_: str, answer: UpdateAnswer, warning: str | None = None) -> ef.Reply:
+    def _make_reply(
+        self, command_id: str, answer: UpdateAnswer, warning: str | None = None
+    ) -> ef.Reply:
+        """Return the reply. On success it has `warning`, and warns of backups that cannot run."""
         text = answer.text
         if answer.outcome is Outcome.DONE:
-            warnings = filter(None, (*self.core.impossible_backups(), warning))
+            warnings = [
+                message for message in (*self.core.impossible_backups(), warning) if message
+            ]
             text = ". Warning: ".join((text, *warnings))
-        return ef.Reply(id_, answer.outcome, {"message": text})
+        return ef.Reply(command_id, answer.outcome, {"message": text})
 
-    # -- records ------------------------------------------------------------------------------
+    # -- the records in ZooKeeper ---------------------------------------------------------------
 
-    def store(self, write: ef.Write) -> str:
-        """Take note of the record; return its path in the store that all services share."""
-        (self._stored.discard if write.data is None else self._stored.add)(write.path)
+    def register_write(self, write: ef.Write) -> str:
+        """Track that the write creates or deletes a record. Return the record's full path."""
+        if write.data is None:
+            self._stored_paths.discard(write.path)
+        else:
+            self._stored_paths.add(write.path)
         return record_path(self.ledger.service.name, write.path)
 
-    def deletions(self) -> dict[str, Record | None]:
-        """Return what deletes all its records."""
-        return deletions(record_path(self.ledger.service.name, ""), self._stored)
-
-
-def deletions(prefix: str, stored: Iterable[str]) -> dict[str, Record | None]:
-    """Return what deletes the records of a service: first its definition, by which it is there,
-    then the others and their folders; at the very last what says that they go."""
-    paths = {*stored, *RECORD_FOLDERS, *(p.partition("/")[0] for p in stored if "/" in p)}
-    others = sorted(paths - {HOSTED_PATH, LAST_RECORD}, key=lambda path: ("/" not in path, path))
-    return {f"{prefix}{path}": None for path in (HOSTED_PATH, *others, LAST_RECORD)}
+    def record_deletions(self) -> dict[str, Record | None]:
+        """Return the writes that delete all records of the service, in a safe order."""
+        return record_deletions(record_path(self.ledger.service.name, ""), self._stored_paths)

@@ -1,6 +1,15 @@
-"""Finds names that two services of a framework would share, although their own names differ."""
+"""Finds names that two services of a framework share, although their service names differ.
+
+DNS names, load balancer names and other names are derived from a service's name, and the derivation
+can lose information. For example, the services `team/db` and `teamdb` get the same DNS domain.
+
+- `derived_names` lets `guard.py` refuse a new definition (a svc.yml) that would cause such a clash.
+- `NameClashes` finds the clashes that exist anyway, such as between services that were stored
+  without that check. Clients reach no service under a shared name, and the operator gets a warning.
+"""
 
 from collections.abc import Iterator, Mapping
+from typing import NamedTuple
 
 from holdfast.core import effects as ef
 from holdfast.service.external_volumes import external_volume_name
@@ -9,7 +18,8 @@ from holdfast.service.model import ServiceSpec
 from holdfast.service.name_clashes import dns_label, endpoint_uses, task_uses
 from holdfast.service.task_env import Domains, service_domain
 
-_ANY = Domains(tasks="*", vips="*")
+_PLACEHOLDER_DOMAINS = Domains(tasks="*", vips="*")
+"""Stands for the scheduler's DNS suffixes. They are the same for all services."""
 
 
 def backend_name(service: str, endpoint: str) -> str:
@@ -18,132 +28,188 @@ def backend_name(service: str, endpoint: str) -> str:
 
 
 def derived_names(spec: ServiceSpec) -> set[str]:
-    """Return the names that are made of the service's name, each with its kind.
+    """Return the names that are derived from the service's name, as phrases for a message.
 
-    Two names with different DNS domains also differ in certificates, and in folders of secrets and
-    backups, even where upper and lower case are the same.
+    Certificates and the folders of secrets and backups need no entry. Services with different DNS
+    domains also differ in those, even where upper and lower case count as the same.
     """
-    names = {f"the DNS domain {service_domain(spec, _ANY).lower()}"}
-    names |= {f"the DNS name {name}" for name in _virtual_names(spec, _ANY)}
+    names = {f"the DNS domain {_dns_domain(spec, _PLACEHOLDER_DOMAINS)}"}
+    names |= {f"the DNS name {name}" for name in _vip_names(spec, _PLACEHOLDER_DOMAINS)}
     names |= {
-        f"the name {backend_name(spec.name, name)} (SERVICE-ENDPOINT) in Traefik and HAProxy"
-        for name, _, _ in endpoint_uses(spec)
+        f"the name {backend_name(spec.name, endpoint)} (SERVICE-ENDPOINT) in Traefik and HAProxy"
+        for endpoint, _, _ in endpoint_uses(spec)
     }
     for pod in spec.pods:
         names |= {
             f"the external volume {external_volume_name(spec.name, pod.type, 0, volume)}"
             f" of the driver {volume.driver_name}"
             for volume in pod.external_volumes
-            if not volume.volume_name  # who names a volume may want to share it
+            if not volume.volume_name  # a volume that svc.yml names may be shared on purpose
         }
     plans = (spec.deploy, *spec.plans)
     return names | {f"the metric plan_status.{spec.name}.{plan.name}" for plan in plans}
 
 
-class StoredClashes:
-    """The names for clients that the definitions share all the same. They lead to nobody.
+class _ClientName(NamedTuple):
+    """A name by which clients find a service."""
 
-    `by_service` has an alarm for each such name, which is a `backend_name` or a whole DNS name in
-    lower case.
-    """
+    kind: str
+    """The kind of name, as a phrase for a message, such as "the DNS name"."""
+    text: str
+    """A `backend_name`, or a complete DNS name in lower case."""
+
+
+class _NameOwner(NamedTuple):
+    """The part of a service that has a `_ClientName`."""
+
+    service: str
+    """The service's name."""
+    part: str
+    """A phrase for a message, such as "port 'http'" or "a task"."""
+
+
+class NameClashes:
+    """An index of the names by which clients find the services. It reports the shared names."""
 
     def __init__(self, domains: Domains) -> None:
         self._domains = domains
+        """The scheduler's DNS suffixes for tasks and for virtual IPs."""
         self._specs: dict[str, ServiceSpec] = {}
-        self._using: dict[str, set[str]] = {}
-        """By DNS domain the services that have names in it."""
-        self._names: dict[str, list[tuple[str, str, str]]] = {}
-        self._users: dict[tuple[str, str], set[tuple[str, str]]] = {}
-        self._shared: dict[tuple[str, str], None] = {}
+        """The definition of each service, by the service's name."""
+        self._services_by_domain: dict[str, set[str]] = {}
+        """By DNS domain, the services that have names in the domain."""
+        self._names_by_service: dict[str, list[tuple[_ClientName, _NameOwner]]] = {}
+        """The entries that each service has in `_owners_by_name`."""
+        self._owners_by_name: dict[_ClientName, set[_NameOwner]] = {}
+        self._shared_names: dict[_ClientName, None] = {}
+        """The names with more than one owner. The dict is an ordered set."""
         self.by_service: Mapping[str, Mapping[str, str]] = {}
+        """For each service with a clash, the warning for each of its shared names."""
 
-    def take(self, specs: Mapping[str, ServiceSpec | None]) -> list[ef.Log]:
-        """Take in new definitions, None for a removed service. Return warnings of new clashes."""
-        for service in self._note_domains(specs):
+    def update(self, specs: Mapping[str, ServiceSpec | None]) -> list[ef.Log]:
+        """Index the changed definitions, and return a warning for each new clash.
+
+        `specs` has the new definition by service name, or None for a removed service.
+        """
+        for service in self._update_domains(specs):
+            self._remove_names_of(service)
             spec = self._specs.get(service)
-            for kind, name, owner in self._names.pop(service, ()):
-                self._users.get((kind, name), set()).discard((service, owner))
-                if not self._users.get((kind, name)):
-                    self._users.pop((kind, name), None)
             if spec is not None:
-                is_shared = len(self._using[_domain(spec, self._domains)]) > 1
-                is_shared |= any(
-                    name.endswith(f".{_domain(spec, self._domains)}")
-                    for name in _virtual_names(spec, self._domains)
-                )
-                self._names[service] = list(_client_names(spec, self._domains, is_shared))
-            for kind, name, owner in self._names.get(service, ()):
-                owners = self._users.setdefault((kind, name), set())
-                owners.add((service, owner))
-                if len(owners) > 1:
-                    self._shared[kind, name] = None
-        self._shared = {key: None for key in self._shared if len(self._users.get(key, ())) > 1}
-        before = self.by_service
-        self.by_service = _clashes({key: self._users[key] for key in self._shared})
-        return [
-            ef.Log(alarm, service, warning=True)
-            for service, alarms in self.by_service.items()
-            for alarm in sorted(set(alarms.values()) - set(before.get(service, {}).values()))
-        ]
+                self._add_names_of(service, spec)
+        self._shared_names = {
+            name: None for name in self._shared_names if len(self._owners_by_name.get(name, ())) > 1
+        }
 
-    def _note_domains(self, specs: Mapping[str, ServiceSpec | None]) -> list[str]:
-        """Return these services, and those that share a domain with one from now on."""
-        concerned = dict.fromkeys(specs)
+        previous = self.by_service
+        shared = {name: self._owners_by_name[name] for name in self._shared_names}
+        self.by_service = _warnings_by_service(shared)
+        log_lines = []
+        for service, warnings in self.by_service.items():
+            new_warnings = set(warnings.values()) - set(previous.get(service, {}).values())
+            log_lines += [ef.Log(text, service, warning=True) for text in sorted(new_warnings)]
+        return log_lines
+
+    def _update_domains(self, specs: Mapping[str, ServiceSpec | None]) -> list[str]:
+        """Store the definitions and their domains. Return the services to index again.
+
+        These are the changed services, and each service that shares a domain with one of them.
+        """
+        to_index = dict.fromkeys(specs)
         for service, spec in specs.items():
-            if (former := self._specs.pop(service, None)) is not None:
-                for domain in _domains_of(former, self._domains):
-                    self._using[domain].discard(service)
-                    if not self._using[domain]:
-                        del self._using[domain]
+            old_spec = self._specs.pop(service, None)
+            if old_spec is not None:
+                for domain in _all_dns_domains(old_spec, self._domains):
+                    self._services_by_domain[domain].discard(service)
+                    if not self._services_by_domain[domain]:
+                        del self._services_by_domain[domain]
             if spec is not None:
                 self._specs[service] = spec
-                for domain in _domains_of(spec, self._domains):
-                    users = self._using.setdefault(domain, set())
-                    concerned |= dict.fromkeys(sorted(users))
-                    users.add(service)
-        return list(concerned)
+                for domain in _all_dns_domains(spec, self._domains):
+                    services_in_domain = self._services_by_domain.setdefault(domain, set())
+                    to_index |= dict.fromkeys(sorted(services_in_domain))
+                    services_in_domain.add(service)
+        return list(to_index)
+
+    def _remove_names_of(self, service: str) -> None:
+        for name, owner in self._names_by_service.pop(service, ()):
+            owners = self._owners_by_name.get(name, set())
+            owners.discard(owner)
+            if not owners:
+                self._owners_by_name.pop(name, None)
+
+    def _add_names_of(self, service: str, spec: ServiceSpec) -> None:
+        domain = _dns_domain(spec, self._domains)
+        has_other_service = len(self._services_by_domain[domain]) > 1
+        has_vip = any(name.endswith(f".{domain}") for name in _vip_names(spec, self._domains))
+        entries = [
+            (name, _NameOwner(service, part))
+            for name, part in _client_names(spec, self._domains, has_other_service or has_vip)
+        ]
+        self._names_by_service[service] = entries
+        for name, owner in entries:
+            owners = self._owners_by_name.setdefault(name, set())
+            owners.add(owner)
+            if len(owners) > 1:
+                self._shared_names[name] = None
 
 
-def _domain(spec: ServiceSpec, domains: Domains) -> str:
+def _dns_domain(spec: ServiceSpec, domains: Domains) -> str:
+    """Return the DNS domain of the service's tasks and endpoints, in lower case."""
     return service_domain(spec, domains).lower()
 
 
-def _domains_of(spec: ServiceSpec, domains: Domains) -> set[str]:
-    virtual = (name.partition(".")[2] for name in _virtual_names(spec, domains))
-    return {_domain(spec, domains), *virtual}
+def _all_dns_domains(spec: ServiceSpec, domains: Domains) -> set[str]:
+    """Return the DNS domains of the service's tasks, endpoints and virtual IPs."""
+    vip_domains = (name.partition(".")[2] for name in _vip_names(spec, domains))
+    return {_dns_domain(spec, domains), *vip_domains}
 
 
-def _clashes(shared: Mapping[tuple[str, str], set[tuple[str, str]]]) -> dict[str, dict[str, str]]:
-    found: dict[str, dict[str, str]] = {}
-    alarms: dict[tuple[str, str], str] = {}  # one for all tasks of two services
-    for (kind, name), owners in shared.items():
-        who = " and ".join(f"{owner} of {service}" for service, owner in sorted(owners))
-        text = f"{who} share {kind} {name}, so it leads to none of them. Rename or remove one"
-        for service, _ in sorted(owners):
-            found.setdefault(service, {})[name] = alarms.setdefault((kind, who), text)
-    return found
+def _warnings_by_service(
+    shared: Mapping[_ClientName, set[_NameOwner]],
+) -> dict[str, dict[str, str]]:
+    """Return by service, and then by shared name, the warning about the name."""
+    warnings: dict[str, dict[str, str]] = {}
+    # Names of the same kind with the same owners get the warning of the first such name. So two
+    # services whose tasks all clash get one warning, and not one for each task.
+    first_warnings: dict[tuple[str, str], str] = {}
+    for name, owners in shared.items():
+        owner_list = " and ".join(f"{owner.part} of {owner.service}" for owner in sorted(owners))
+        text = (
+            f"{owner_list} share {name.kind} {name.text}, so it leads to none of them. Rename or"
+            " remove one"
+        )
+        text = first_warnings.setdefault((name.kind, owner_list), text)
+        for owner in sorted(owners):
+            warnings.setdefault(owner.service, {})[name.text] = text
+    return warnings
 
 
 def _client_names(
-    spec: ServiceSpec, domains: Domains, is_shared: bool
-) -> Iterator[tuple[str, str, str]]:
-    """Yield the kind, the name and the owner of that by which clients find the service. Unless its
-    domain `is_shared`, most of the tasks' names are left out: they cannot clash."""
-    domain, dns = _domain(spec, domains), "the DNS name"
-    for name, owner, _ in endpoint_uses(spec):
-        yield "the Traefik and HAProxy name", backend_name(spec.name, name), owner
-        yield dns, f"{dns_label(name)}.{domain}", owner
-    for name, _, _ in task_uses(spec, of_all=is_shared):
-        yield dns, f"{dns_label(name)}.{domain}", "a task"
-    for name in _virtual_names(spec, domains):
-        yield dns, name, "a `vip`"
+    spec: ServiceSpec, domains: Domains, domain_is_shared: bool
+) -> Iterator[tuple[_ClientName, str]]:
+    """Yield each name by which clients find the service, with the part that has the name.
+
+    The names of most tasks can clash only if another service or a virtual IP uses the same domain.
+    So they are left out unless `domain_is_shared`.
+    """
+    domain = _dns_domain(spec, domains)
+    dns_kind = "the DNS name"
+    for endpoint, part, _ in endpoint_uses(spec):
+        yield _ClientName("the Traefik and HAProxy name", backend_name(spec.name, endpoint)), part
+        yield _ClientName(dns_kind, f"{dns_label(endpoint)}.{domain}"), part
+    for task_name, _, _ in task_uses(spec, of_all=domain_is_shared):
+        yield _ClientName(dns_kind, f"{dns_label(task_name)}.{domain}"), "a task"
+    for vip_name in _vip_names(spec, domains):
+        yield _ClientName(dns_kind, vip_name), "a `vip`"
 
 
-def _virtual_names(spec: ServiceSpec, domains: Domains) -> set[str]:
-    return {
-        f"{port.vip.prefix}.{spec.name.replace('/', '')}.{domains.vips}".lower()
-        for pod in spec.pods
-        for task in pod.tasks
-        for port in pod.resources(task).ports
-        if port.vip
-    }
+def _vip_names(spec: ServiceSpec, domains: Domains) -> set[str]:
+    """Return the DNS names of the service's virtual IPs, in lower case."""
+    names = set()
+    for pod in spec.pods:
+        for task in pod.tasks:
+            for port in pod.resources(task).ports:
+                if port.vip:
+                    name = f"{port.vip.prefix}.{spec.name.replace('/', '')}.{domains.vips}"
+                    names.add(name.lower())
+    return names

@@ -1,4 +1,14 @@
-"""Answers the statuses of tasks that belong to no service of the framework."""
+"""Handles the status updates of stray tasks: tasks of the framework that belong to no service.
+
+A stray task has one of two origins:
+
+- Its service *gave it up* on purpose, as when the task's agent was unreachable, and the service was
+  removed afterwards. If such a task turns out to run, it is killed.
+- The records are outdated, and lack the task's service. Such a task may have valuable data, so it
+  is only reported. A service treats a task that its records lack in the same way.
+
+`FrameworkScheduler` passes each status update here for which it finds no service.
+"""
 
 from collections.abc import Iterable, Iterator
 
@@ -11,32 +21,39 @@ from holdfast.mesos.messages import TaskStatus
 
 
 class StrayTasks:
-    """Treats them as a `Core` treats a task that no record knows."""
+    """The stray tasks that Mesos has reported, and the ids that removed services have given up."""
 
     def __init__(self, stored: Stored) -> None:
-        self._kills = TaskKiller()
+        self._killer = TaskKiller()
+        """Limits how often the kill of a task is repeated."""
         self._unrecorded = Unrecorded(begun=False)
-        self.has_found = False
-        """Whether such a task ever ran, and nobody had given it up."""
-        self._given_up = newest(stored.get(GIVEN_UP_PATH, {}).get("ids", ()))
+        """Tracks and logs the live tasks that no service has given up."""
+        self.has_seen_unexplained_task = False
+        """Whether Mesos has ever reported a live stray task that no service has given up."""
+        self._given_up_ids = newest(stored.get(GIVEN_UP_PATH, {}).get("ids", ()))
+        """The latest ids of the tasks and reservations that removed services have given up."""
 
-    def heard(self, status: TaskStatus, subscribed: bool, now: float) -> Iterator[ef.Effect]:
-        """Yield what is done about the task. It is killed if its service has given it up."""
-        id_ = status.task_id
+    def on_status_update(
+        self, status: TaskStatus, subscribed: bool, now: float
+    ) -> Iterator[ef.Effect]:
+        """Yield the acknowledgement of the update, and a kill or a log line if one is due."""
+        task_id = status.task_id
         if status.uuid and status.agent_id:
-            yield ef.Acknowledge(id_, status.agent_id, status.uuid)
-        if id_ not in self._given_up or not runs(status):
-            self.has_found |= runs(status)
+            yield ef.Acknowledge(task_id, status.agent_id, status.uuid)
+        is_live = runs(status)
+        if task_id in self._given_up_ids and is_live:
+            if subscribed and self._killer.begin(task_id, now):
+                yield ef.Kill(task_id, status.agent_id)
+                yield ef.Log(f"killing {task_id}: its service was removed")
+        else:
+            self.has_seen_unexplained_task |= is_live
             yield from self._unrecorded.heard(status, now)
-        elif subscribed and self._kills.begin(id_, now):
-            yield ef.Kill(id_, status.agent_id)
-            yield ef.Log(f"killing {id_}: its service was removed")
 
     def may_belong_to(self, ledger: Ledger) -> bool:
-        """Return whether one of them has an id as the tasks of that service have."""
-        return any(id_.startswith(ledger.task_prefix) for id_ in self._unrecorded.tasks)
+        """Return whether a stray task's id has the prefix of the service with these records."""
+        return any(task_id.startswith(ledger.task_prefix) for task_id in self._unrecorded.tasks)
 
-    def give_up(self, ids: Iterable[str]) -> dict[str, Record | None]:
-        """Remember what a removed service has given up, and return the record."""
-        self._given_up = newest((*self._given_up, *ids))
-        return {GIVEN_UP_PATH: {"ids": list(self._given_up)}}
+    def add_given_up_ids(self, ids: Iterable[str]) -> dict[str, Record | None]:
+        """Remember the ids that a removed service has given up. Return the record, by its path."""
+        self._given_up_ids = newest((*self._given_up_ids, *ids))
+        return {GIVEN_UP_PATH: {"ids": list(self._given_up_ids)}}

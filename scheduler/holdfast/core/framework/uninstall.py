@@ -1,13 +1,20 @@
-"""Uninstalls a framework: once no service holds anything any more, it is torn down.
+"""Uninstalls a framework: tears it down in Mesos once no service has a reservation any more.
 
-The order is stored beside the services before anything else is done, and deleted last.
+The uninstall has three stages, and cannot be cancelled:
+
+1. Each service releases its reservations. The services do that themselves (`core/uninstall.py`).
+2. *Deregistering*: TEARDOWN is sent, and repeated until the master has removed the framework.
+3. *Done*: all records in ZooKeeper are deleted.
+
+The record of the uninstall is stored before anything else happens, and is deleted last. So after a
+crash, the next scheduler continues the uninstall. `FrameworkScheduler` is the caller.
 """
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
 from holdfast.core.effects import Effect, Log, Teardown, Wipe
-from holdfast.core.framework.view import waits_for
+from holdfast.core.framework.view import uninstall_wait_reason
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.records.load import Record, Stored, read_record
 from holdfast.core.records.plan import Phase, Plan, Status, Step
@@ -16,104 +23,129 @@ from holdfast.core.uninstall import DEREGISTER
 from holdfast.core.view import View
 from holdfast.service.model import Strategy
 
-MANY = "many"
-"""The key that tells the record from that of a single service."""
+HOSTS_MANY_KEY = "many"
+"""The key in the record whose value says whether the framework hosts many services or only one."""
 
-SERVICES = "uninstall-services"
+SERVICES_PHASE = "uninstall-services"
+"""The name of the plan's first phase, which has one step for each service."""
 
 TEARDOWN_AGAIN_SECONDS = 5.0
+"""The time between two TEARDOWN calls."""
+
+_LONG_AGO = -1e9
+"""A time that makes the next TEARDOWN due immediately."""
 
 
 def uninstalls_many(stored: Stored) -> bool:
-    """Return whether the records are of a framework of many services that is being ended."""
-    return bool(stored.get(UNINSTALLING_PATH, {}).get(MANY))
+    """Return whether the records show the uninstall of a framework that hosts many services."""
+    return bool(stored.get(UNINSTALLING_PATH, {}).get(HOSTS_MANY_KEY))
 
 
 class FrameworkUninstall:
-    """Drives it, once it was ordered; `record` is None before."""
+    """The state of the framework's uninstall. It does nothing until the uninstall has begun."""
 
-    def __init__(self, stored: Stored, many: bool) -> None:
-        """Raises BadRecord."""
+    def __init__(self, stored: Stored, hosts_many: bool) -> None:
+        """Read the state from the framework's records. Raises BadRecord."""
         self.record = read_record(stored, UNINSTALLING_PATH, UNINSTALLING.from_json)
-        self._many = many
-        self._stored = self.record
-        self._asked = -1e9
+        """How far the uninstall is. None if it has not begun."""
+        self._hosts_many = hosts_many
+        self._stored_record = self.record
+        """The record as it was last written."""
+        self._last_teardown_at = _LONG_AGO
 
     @property
-    def deregisters(self) -> bool:
-        """Whether the framework is being torn down."""
+    def is_deregistering(self) -> bool:
+        """Whether the uninstall has reached stage 2 or 3."""
         return self.record is not None and self.record.deregistering
 
     @property
-    def done(self) -> bool:
+    def is_done(self) -> bool:
         return self.record is not None and self.record.done
 
     def begin(self, now: float, nothing_stored: bool = False) -> None:
-        """Take the order, for which there is no way back. `now` is seconds since the epoch."""
+        """Begin the uninstall, unless it has begun. If `nothing_stored`, it is done immediately."""
         if self.record is None:
             self.record = Uninstalling(now, deregistering=nothing_stored, done=nothing_stored)
 
-    def writes(self) -> dict[str, Record | None]:
-        """Return the record, if it has to be stored."""
-        if self.record is None or self.record == self._stored:
+    def take_writes(self) -> dict[str, Record | None]:
+        """Return the record by its path, if it has changed since the last call."""
+        if self.record is None or self.record == self._stored_record:
             return {}
-        self._stored = self.record
-        return {UNINSTALLING_PATH: {**UNINSTALLING.to_json(self.record), MANY: self._many}}
+        self._stored_record = self.record
+        data = {**UNINSTALLING.to_json(self.record), HOSTS_MANY_KEY: self._hosts_many}
+        return {UNINSTALLING_PATH: data}
 
-    def subscribed(self) -> None:
-        """What was sent to the master before may be lost."""
-        self._asked = -1e9
+    def on_subscribed(self) -> None:
+        """Allow the next TEARDOWN immediately, because the last one may have been lost."""
+        self._last_teardown_at = _LONG_AGO
 
     def step(
-        self, services: Collection[Uninstalling | None], subscribed: bool, now: float
+        self, service_states: Collection[Uninstalling | None], subscribed: bool, now: float
     ) -> Iterator[Effect]:
-        """One step further. `services` tells how far each is."""
+        """Enter stage 2 once all services are finished, and yield TEARDOWN when it is due.
+
+        `service_states` has the record of each service's own uninstall, or None if it has none.
+        """
         if self.record is None:
             return
-        ended = [each for each in services if each is not None and each.deregistering]
         if not self.record.deregistering:
-            if len(ended) < len(services):
+            finished = [
+                state for state in service_states if state is not None and state.deregistering
+            ]
+            if len(finished) < len(service_states):
                 return
+            # Keep the services' lists of what stays on the agents: the reservations that were given
+            # up, and the resources that no record explains.
             self.record = replace(
                 self.record,
                 deregistering=True,
-                forgotten=tuple(item for each in ended for item in each.forgotten),
-                left=tuple(item for each in ended for item in each.left),
+                forgotten=tuple(item for state in finished for item in state.forgotten),
+                left=tuple(item for state in finished for item in state.left),
             )
             yield Log("nothing is reserved any more; deregistering the framework")
-        # A subscription may have been on its way when all was done.
-        if subscribed and now - self._asked >= TEARDOWN_AGAIN_SECONDS:
-            self._asked = now
+        # This also applies in stage 3: a SUBSCRIBE that was on its way may have succeeded since.
+        if subscribed and now - self._last_teardown_at >= TEARDOWN_AGAIN_SECONDS:
+            self._last_teardown_at = now
             yield Teardown()
 
-    def removed(self) -> Iterator[Effect]:
-        """The master has no such framework any more: nothing is left but the records."""
+    def on_framework_removed(self) -> Iterator[Effect]:
+        """Enter stage 3, because the master no longer has the framework."""
         if self.record is None or self.record.done:
             return
         self.record = replace(self.record, deregistering=True, done=True)
-        yield Wipe()
+        yield Wipe()  # deletes all records
         yield Log("uninstalled: the framework is deregistered and its records are deleted")
 
-    def plan(self, services: Mapping[str, View]) -> Plan | None:
-        """Return how far it is, as the plan that Cosmos waits for."""
+    def plan(self, views: Mapping[str, View]) -> Plan | None:
+        """Return the progress as a plan, or None if the uninstall has not begun.
+
+        `views` has the snapshot of each service, by name. The plan is called `deploy`, because
+        Cosmos, the package manager of DC/OS, waits for the plan of that name.
+        """
         if self.record is None:
             return None
-        steps = []
-        for name, view in sorted(services.items()):
-            over = view.uninstalling is not None and view.uninstalling.deregistering
-            status, text = Status.IN_PROGRESS, waits_for(view)
-            if over:
-                status, text = Status.COMPLETE, ""
-            steps.append(Step(f"uninstall-{name}", name, (), status, text))
-        if self.record.done:
-            status, text = Status.COMPLETE, "nothing is left"
-        elif self.record.deregistering:
-            status, text = Status.IN_PROGRESS, "no service is left"
-        else:
-            status, text = Status.PENDING, "it waits until all services are removed"
-        last = Step("deregister", "", (), status, text)
+        service_steps = tuple(_service_step(name, view) for name, view in sorted(views.items()))
         phases = (
-            Phase(SERVICES, Strategy.PARALLEL, tuple(steps)),
-            Phase(DEREGISTER, Strategy.SERIAL, (last,)),
+            Phase(SERVICES_PHASE, Strategy.PARALLEL, service_steps),
+            Phase(DEREGISTER, Strategy.SERIAL, (_deregister_step(self.record),)),
         )
         return Plan(DEPLOY, Strategy.SERIAL, phases)
+
+
+def _service_step(name: str, view: View) -> Step:
+    """Return the plan step that shows the uninstall of one service."""
+    step_name = f"uninstall-{name}"
+    if view.uninstalling is not None and view.uninstalling.deregistering:
+        return Step(step_name, name, (), Status.COMPLETE, "")
+    return Step(step_name, name, (), Status.IN_PROGRESS, uninstall_wait_reason(view))
+
+
+def _deregister_step(record: Uninstalling) -> Step:
+    """Return the plan step that shows stages 2 and 3."""
+    if record.done:
+        status, message = Status.COMPLETE, "nothing is left"
+    elif record.deregistering:
+        status, message = Status.IN_PROGRESS, "no service is left"
+    else:
+        status, message = Status.PENDING, "it waits until all services are removed"
+    return Step("deregister", "", (), status, message)

@@ -13,7 +13,7 @@ from tests.simulation.world import World, quiet
 @pytest.mark.parametrize("has_bug", [False, True])
 def test_a_later_service_keeps_off_a_closed_host(monkeypatch, has_bug):
     if has_bug:
-        monkeypatch.setattr(hosting, "close_as_others", lambda new, others: None)
+        monkeypatch.setattr(hosting, "copy_closed_hosts", lambda new, others: None)
     with quiet():
         with monkeypatch.context() as patch:
             patch.setattr(Tenant, "host", lambda part: None)

@@ -2,7 +2,7 @@
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.framework.inboxes import FEW
+from holdfast.core.framework.inboxes import FEW_SERVICES
 from holdfast.core.tasks.reconciler import PERIOD
 from holdfast.mesos.messages import TaskState, TaskStatus
 from tests.unit.core.framework.test_scheduler import MultiWorld
@@ -19,7 +19,7 @@ class Counting(MultiWorld):
 
 def many():
     world = Counting()
-    for number in range(FEW + 1):
+    for number in range(FEW_SERVICES + 1):
         world.now += 10
         assert world.host(f"s{number}") == 200
     world.asked = 0

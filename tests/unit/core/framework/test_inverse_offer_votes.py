@@ -13,8 +13,8 @@ YES, NO = ef.AcceptInverse(("i",), 60.0), ef.DeclineInverse(("i",), 30.0)
 def answers(
     votes: InverseOfferVotes, *given: tuple[str, ef.AcceptInverse | ef.DeclineInverse]
 ) -> list[object]:
-    votes.ask(["i"], ["one", "two"])
-    return [told for name, each in given for told in votes.answer(name, each, ["one", "two"])]
+    votes.open(["i"], ["one", "two"])
+    return [told for name, each in given for told in votes.vote(name, each, ["one", "two"])]
 
 
 def test_all_must_say_yes() -> None:
@@ -32,17 +32,17 @@ def test_the_first_no_decides() -> None:
 def test_a_question_that_is_void_is_not_answered() -> None:
     votes = InverseOfferVotes()
     assert answers(votes, ("one", YES)) == []
-    votes.void("i")
-    assert list(votes.answer("two", YES, ["one", "two"])) == []
+    votes.on_rescinded("i")
+    assert list(votes.vote("two", YES, ["one", "two"])) == []
     assert answers(votes, ("one", YES)) == []
     votes.clear()
-    assert list(votes.answer("two", YES, ["one", "two"])) == []
+    assert list(votes.vote("two", YES, ["one", "two"])) == []
 
 
 def test_who_is_gone_meanwhile_is_not_waited_for() -> None:
     votes = InverseOfferVotes()
-    votes.ask(["i"], ["one", "two"])
-    assert list(votes.answer("one", YES, ["one"])) == [YES]
+    votes.open(["i"], ["one", "two"])
+    assert list(votes.vote("one", YES, ["one"])) == [YES]
 
 
 def ask(world: MultiWorld, id_: str, number: int) -> list[type]:

@@ -48,13 +48,15 @@ def test_it_is_bounded_and_one_service_does_not_displace_the_others():
     stored = {}
     journal = FrameworkJournal(stored)
     for n in range(KEPT + 7):
-        stored |= journal.answered(ef.Journalled(n, "ann", f"uninstall s{n}", 200, "", f"s{n}"))
+        stored |= journal.on_command_answered(
+            ef.Journalled(n, "ann", f"uninstall s{n}", 200, "", f"s{n}")
+        )
     entries = [Entry(n, 1000 + n, "bob", "pod replace a-0", 200, "") for n in range(KEPT)]
-    stored |= FrameworkJournal(stored).removed("busy", entries)
+    stored |= FrameworkJournal(stored).on_service_removed("busy", entries)
     assert len(stored) == KEPT
     journal = FrameworkJournal(stored)
     assert [each.service for each in journal.commands][-26:] == [f"s{KEPT + 6}", *["busy"] * 25]
-    assert journal.removed("busy", entries) == {}
+    assert journal.on_service_removed("busy", entries) == {}
 
 
 def test_a_damaged_entry_is_named():

@@ -374,15 +374,15 @@ def test_with_discipline_one_grows_after_the_other() -> None:
 
 def test_the_turn_is_kept_until_the_service_has_grown() -> None:
     scheduler = MultiWorld("one", "two", "three", limit=1).multi
-    services, out = scheduler._services, scheduler._out
+    services, out = scheduler._services, scheduler._outbox
     stored = {"selected": {"services": ["two"]}}
     discipline = OfferDiscipline(services, 1, stored)
     discipline.step(out, subscribed=False)
-    assert (discipline.held, out.writes) == ({"one", "three"}, {})
+    assert (discipline.waiting_services, out.writes) == ({"one", "three"}, {})
     services["two"].ledger.set_deployed()
-    services.note(services["two"])
+    services.refresh(services["two"])
     discipline.step(out, subscribed=False)
-    assert not discipline.holds("two")
+    assert not discipline.must_wait("two")
     assert out.writes == {"selected": {"services": ["one"]}}
     OfferDiscipline(services, 0, stored).step(out, subscribed=False)
     assert out.writes == {"selected": {"services": []}}

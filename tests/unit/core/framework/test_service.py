@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from holdfast.core.framework.service import RECORD_FOLDERS
+from holdfast.core.framework.record_deletion import RECORD_FOLDERS
 from holdfast.core.records import load
 from holdfast.core.records.drills import DRILLS
 from tests.unit.core.made_up_offers import service

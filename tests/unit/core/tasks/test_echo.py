@@ -166,7 +166,7 @@ def test_echoes_that_are_always_slow_let_an_update_go_on():
 
 
 @pytest.mark.parametrize(
-    "guard", ["kept_for_others", "HostedService.refusal", "DrillRunner.refusal"]
+    "guard", ["why_command_harms_others", "HostedService.why_move_refused", "DrillRunner.refusal"]
 )
 def test_a_command_that_has_waited_is_checked_again(monkeypatch, guard):
     world = Stuck()

@@ -6,7 +6,7 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework import inboxes
 from holdfast.core.framework.asking_for_all import FOR_ALL
-from holdfast.core.framework.inboxes import FEW
+from holdfast.core.framework.inboxes import FEW_SERVICES
 from holdfast.core.records.unrecorded import Unrecorded
 from holdfast.core.tasks import tracker
 from holdfast.core.tasks.reconciler import MAX_DELAY, Reconciler
@@ -21,7 +21,7 @@ def answers(effects):
     return [ev.StatusReceived(TaskStatus(id_, TaskState.UNKNOWN)) for id_ in calls]
 
 
-@pytest.mark.parametrize("services", [1, FEW + 1])
+@pytest.mark.parametrize("services", [1, FEW_SERVICES + 1])
 def test_a_roll_call_counts_only_after_a_question_for_all_that_has_arrived(services):
     world = MultiWorld()
     for number in range(services):
@@ -70,7 +70,7 @@ def test_services_that_list_their_tasks_in_several_steps_ask_for_all_once(monkey
     effects = Process.step(world, ev.Subscribed("framework", MASTER))
     assert FOR_ALL not in effects
     monkeypatch.setattr(tracker, "MOST_LISTED", 100)
-    monkeypatch.setattr(inboxes, "MOST_WORK", 1)  # one service in a step
+    monkeypatch.setattr(inboxes, "MAX_WORK", 1)  # one service in a step
     while world.scheduler.unfinished:
         effects += Process.step(world)
     assert effects.count(FOR_ALL) == 1
