@@ -10,6 +10,7 @@ from fastapi.testclient import TestClient
 
 from holdfast.core import orders as od
 from holdfast.core.conditions.moves import _not_started, of_moves
+from holdfast.core.progress.evacuations import copies_on
 from holdfast.core.progress.moves import state_of
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.moves import Evacuation, Move, MovePhase, Session, TransferTask
@@ -170,6 +171,14 @@ def test_a_host_is_not_empty_while_a_copy_or_any_task_of_ours_is_there():
     assert not state(replace(emptied, connected=False))["safe"]
     copying = state(replace(emptied, moves={"etcd-0": COPYING}))
     assert (copying["safe"], copying["waits_for"]) == (False, ["etcd-0 is being copied to host-5"])
+
+
+@pytest.mark.parametrize(("storage", "action"), [("", "moving"), ("local", "being copied")])
+def test_replicated_volumes_are_said_to_be_copied_only_in_a_conversion(storage, action):
+    view = all_well()
+    pods = {**view.pods, "etcd-0": replace(view.pods["etcd-0"], replicated=("image-0",))}
+    view = replace(view, pods=pods, moves={"etcd-0": replace(COPYING, storage=storage)})
+    assert list(copies_on(view, "host-5")) == [("etcd-0", f"etcd-0 is {action} to host-5")]
 
 
 def test_a_host_of_a_framework_is_empty_only_when_all_services_have_left():

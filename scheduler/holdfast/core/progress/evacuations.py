@@ -111,9 +111,8 @@ def copies_on(view: View, host: str) -> Iterator[tuple[str, str]]:
         if move.phase in BEFORE_SWITCH and host == move.source_host:
             yield name, f"{name} is moving away from {host}"
         elif move.phase in BEFORE_SWITCH and host == (move.target_host or move.to):
-            pod = view.pods.get(name)
-            # Volumes in Ceph are attached on the target, and not copied.
-            action = "moving" if pod and pod.data_outlives_agent else "being copied"
+            # Volumes in Ceph are only attached on the target, unless the move converts them.
+            action = "moving" if move.reattaches(view.pods.get(name)) else "being copied"
             yield name, f"{name} is {action} to {host}"
         elif _has_copy_task_on(move, host):
             yield name, f"a task that copied {name} is still being stopped on {host}"
