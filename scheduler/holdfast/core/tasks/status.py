@@ -358,7 +358,8 @@ def _with_failure(
         not_before = now + backoff.after(failures)
         return replace(task, failed=failure, failures=failures, not_before=not_before)
     if _is_newly_lost(old_task, task, status):
-        return replace(task, failed=failure_after_status(old_task, status, message, now))
+        failure = failure_after_status(old_task, _with_corrected_state(status), message, now)
+        return replace(task, failed=failure)
     return task
 
 

@@ -300,3 +300,27 @@ def test_the_reason_names_a_full_disk_once_if_that_may_have_ended_the_agent(
     reason = world.settle().core.view(world.now).explanations["db-0"].reason
     assert "it waits until" in reason
     assert reason.count(full) == times
+
+
+def dropped_by_agent(world: World, reason: str) -> Task:
+    task_id = world.task("db-0", "node").id
+    status = TaskStatus(
+        task_id, TaskState.DROPPED, agent_id="agent-1", source="SOURCE_AGENT", reason=reason
+    )
+    world.step(StatusReceived(status))
+    return world.task("db-0", "node")
+
+
+@pytest.mark.parametrize("reason", ["REASON_RECONCILIATION", "REASON_EXECUTOR_TERMINATED"])
+def test_a_running_task_that_its_agent_has_forgotten_was_lost(reason: str) -> None:
+    task = dropped_by_agent(World(service(1)).settle(), reason)
+    assert (task.state, task.failures) == (TaskState.GONE, 0)
+    assert task.failed is not None
+    assert task.failed.kind is FailureKind.AGENT_LOST
+
+
+def test_a_launch_that_its_agent_has_forgotten_counts_for_the_backoff() -> None:
+    world = World(service(1))
+    world.behaviour["node"] = ()
+    task = dropped_by_agent(world.settle(3), "REASON_EXECUTOR_TERMINATED")
+    assert (task.state, task.failures) == (TaskState.GONE, 1)
