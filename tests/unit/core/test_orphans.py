@@ -5,6 +5,7 @@ from typing import Any
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core import orders as od
+from holdfast.core.offers.releases import AGAIN_SECONDS
 from holdfast.core.records.encode import intent_path
 from holdfast.mesos.messages import TaskState
 from tests.commands import status_of
@@ -49,7 +50,9 @@ def test_an_order_stays_until_what_it_names_is_gone() -> None:
     (name,) = names(other, "cpus")
     other(od.DestroyVolume(name, id="c"))
     other.offer(offer(1, reserved=reserved))
-    assert operations(other.offer(offer(1, reserved=reserved), after=9)) == ["UNRESERVE"]
+    assert not operations(other.offer(offer(1, reserved=reserved), after=9))
+    effects = other.offer(offer(1, reserved=reserved), after=AGAIN_SECONDS)
+    assert operations(effects) == ["UNRESERVE"]
     left = [resource for resource in reserved if resource["name"] != "cpus"]
     other.offer(offer(1, reserved=left), after=1)
     assert other.core.ledger.intents

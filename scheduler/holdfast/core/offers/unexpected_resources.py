@@ -97,8 +97,10 @@ class _Cleanup:
     """The volumes to DESTROY."""
     unreserve: list[Json] = field(default_factory=list)
     """The resources to UNRESERVE."""
+    unreserved_names: set[str] = field(default_factory=set)
+    """The names of the quarantined resources without a volume that are in `unreserve`."""
     still_present: set[str] = field(default_factory=set)
-    """The names of the offered resources that stay quarantined, or whose DESTROY is put off."""
+    """The names of the offered resources that stay quarantined, or whose release is put off."""
     new_absences: dict[str, _Absence] = field(default_factory=dict)
     """The timers that the DESTROY starts, by the id of the retired record or else of the volume."""
 
@@ -219,11 +221,7 @@ class UnexpectedResources:
         if self._has_intent(name, owner):
             # The quarantine keeps the entry until later offers confirm that the resource is gone.
             self._quarantine(pool, name, resource, owner, now)
-            self._absences[name] = _Absence(now, SHORT_ABSENCE_SECONDS)
-            cleanup.unreserve.append(resource.raw)
-            cleanup.log_lines.append(
-                f"unreserving {name} on {pool.hostname}, as ordered by the operator"
-            )
+            self._unreserve_quarantined(cleanup, name, resource_id, resource)
         elif not is_anothers(self._ledger, resource):
             cleanup.still_present.add(name)
             if self._quarantine(pool, name, resource, owner, now):
@@ -232,6 +230,23 @@ class UnexpectedResources:
                     f"quarantined {name} on {pool.hostname}: it is reserved for {pool.role}, but"
                     f" {why}. It is kept"
                 )
+
+    def _unreserve_quarantined(
+        self, cleanup: _Cleanup, name: str, resource_id: str, resource: Resource
+    ) -> None:
+        """Unreserve a resource without a volume, unless that would repeat a recent UNRESERVE."""
+        pool, now = cleanup.pool, cleanup.now
+        # Several resources of one pool can have the same name. They are released together.
+        if name not in cleanup.unreserved_names:
+            if not self.releases.try_release(pool.agent_id, resource_id, resource, None, now):
+                cleanup.still_present.add(name)
+                return
+            cleanup.unreserved_names.add(name)
+        self._absences[name] = _Absence(now, SHORT_ABSENCE_SECONDS)
+        cleanup.unreserve.append(resource.raw)
+        cleanup.log_lines.append(
+            f"unreserving {name} on {pool.hostname}, as ordered by the operator"
+        )
 
     def _foreign_owner(self, resource: Resource) -> str | None:
         """Return the framework id of a foreign resource, or None if this service reserved it."""

@@ -1,5 +1,6 @@
 """An agent that gets the same DESTROY or UNRESERVE twice aborts, and does not start again."""
 
+import json
 from collections import Counter
 from dataclasses import replace
 
@@ -11,7 +12,7 @@ from holdfast.core.records.plan import Status
 from tests.commands import command_for
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.moves.copying import moved
-from tests.unit.core.world import World
+from tests.unit.core.world import World, label
 
 
 def replaced_on_a_deaf_agent():
@@ -82,3 +83,22 @@ def test_an_instance_that_is_to_grow_waits_for_the_free_part_of_its_agent():
     assert not world.running()
     world.settle()
     assert (world.running(), world.volumes("db-0")[0].size_mb) == ({"db-0-node"}, 150)
+
+
+def test_a_quarantined_reservation_goes_back_once_and_again_much_later():
+    world = World(service(1))
+    world.until(lambda: world.status() is Status.COMPLETE)
+    agent = world.agents["agent-1"]
+    cpus = next(each for (_, name), each in agent.reserved.items() if name == "cpus")
+    unknown = json.loads(json.dumps(cpus).replace(label(cpus), "unknown"))
+    agent.reserved["unknown", "cpus"] = unknown
+    world.settle(2)
+    agent.deaf = True
+    assert world.order(Verb.VOLUMES_DESTROY, "unknown/cpus@agent-1") == 200, world.answer
+    world.settle(rounds=60)
+    assert sent(world) == {("UNRESERVE", "cpus"): 1}
+    agent.deaf = False
+    world.round(after=AGAIN_SECONDS)
+    assert ("unknown", "cpus") not in agent.reserved
+    world.settle()
+    assert not world.core.ledger.intents
