@@ -1133,3 +1133,19 @@ def test_recovery_does_not_overtake_the_steps_of_a_plan_that_begins_anew() -> No
     world.end("db-0-first", TaskState.RUNNING)
     world.settle()
     assert world.names_launched() == ["db-0-first", "db-0-second"]
+
+
+def test_a_canary_that_was_forced_to_complete_is_no_pause() -> None:
+    world = World(build(task("node"), count=3, strategy=Strategy.SERIAL_CANARY), agents=3).settle()
+
+    def is_paused() -> bool:
+        return world.core.ledger.orders["deploy"].has_pause
+
+    first = {"phase": "db", "step": "db-0:[node]"}
+    assert world.order(od.Verb.PLAN_FORCE_COMPLETE, "deploy", **first) == 200
+    assert is_paused(), "the second canary still waits"
+    assert world.order(od.Verb.PLAN_FORCE_COMPLETE, "deploy") == 200
+    assert world.status() is Status.COMPLETE
+    assert not is_paused()
+    assert world.order(od.Verb.PLAN_RESTART, "deploy", **first) == 200
+    assert is_paused()

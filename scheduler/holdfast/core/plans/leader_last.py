@@ -67,8 +67,8 @@ def _may_postpone(ledger: Ledger, inputs: PlanInputs, name: str) -> bool:
     if any(has_fixed_order(phase) for phase in phases):
         return False
     # An operator releases the canaries of a phase one by one, so they must stay its first steps.
-    canaries = deploy_orders(inputs).canaries
-    if any(canaries[phase.name].held for phase in phases if phase.name in canaries):
+    overrides = deploy_orders(inputs)
+    if any(overrides.has_waiting_canary(phase.name) for phase in phases):
         return False
     # The update must have work for the instance, and none of that work may be under way.
     return _open_statuses(inputs, phases, pod.index) == {Status.PENDING}

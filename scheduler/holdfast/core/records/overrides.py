@@ -80,7 +80,14 @@ class PlanOverrides:
         """Whether the plan or one of its phases is paused, or a canary waits for an operator."""
         if self.interrupted or self.phases:
             return True
-        return any(canary.held for canary in self.canaries.values())
+        return any(self.has_waiting_canary(phase_name) for phase_name in self.canaries)
+
+    def has_waiting_canary(self, phase_name: str) -> bool:
+        """Return whether a canary of the phase is neither released nor declared complete."""
+        canary = self.canaries.get(phase_name)
+        if canary is None:
+            return False
+        return any((phase_name, step_name) not in self.forced for step_name in canary.held)
 
 
 def awaits_operator(overrides_by_plan: Mapping[str, PlanOverrides]) -> bool:
