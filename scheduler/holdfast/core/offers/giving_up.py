@@ -50,6 +50,7 @@ def leave_forbidden_agent(matching: Matching, attempt: Attempt) -> Wait | None:
     if breach is None:
         return None
     give_up(ledger, matching.new_id, pod, f"nothing ran on {hostname}: {breach}", matching.now)
+    matching.agents.on_reservation_left(reserved.reservation)
     matching.result.decisions.append(f"{pod.name} leaves {hostname}: {breach}")
     matching.result.refuse(pod.name, hostname, str(as_refusal(breach)))
     return WAIT

@@ -330,3 +330,16 @@ def test_the_filter_depends_on_how_soon_the_agent_is_needed(needed, seconds):
     operations = {key: [{"type": "RESERVE"}] for key in offered}
     accept = Accept(("offer-1",), ({"type": "RESERVE"},), seconds)
     assert answer_offers(offered, operations, needed) == [accept]
+
+
+def test_no_refusal_is_reused_after_a_forbidden_agent_was_left(unused, monkeypatch):
+    monkeypatch.setattr(giving_up, "forbidden_start", lambda *arguments: BREACH)
+    other = replace(unused.wanted, name="db-1", index=1)
+
+    def place_other_before_and_after(matching, attempt):
+        placing.place_on_new_agent(matching, Attempt(other))
+        assert "UNIQUE" in matching.result.refusals["db-1"]["host-1"]
+        giving_up.leave_forbidden_agent(matching, attempt)
+        return placing.place_on_new_agent(matching, Attempt(other))
+
+    assert isinstance(unused.run(place_other_before_and_after, unused.own_offer()), Launch)
