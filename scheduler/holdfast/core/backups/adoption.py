@@ -1,5 +1,17 @@
-"""Prepares the records of runs for a new core: those of earlier releases, those of another clock,
-and those of what svc.yml no longer has."""
+"""Brings the stored records of backup runs up to date when a core starts.
+
+A new core starts after a scheduler's takeover and after a change of svc.yml. `BackupSchedule` then
+calls `prepare_run_books` once. A *run* is one execution of a backup plan (`backup-NAME`) or of a
+test restore (`verify-NAME`), in which each pod instance makes one or more *tries*. The records in
+the ledger (the service's records in memory) may need four corrections:
+
+1. They are about a plan or an instance that svc.yml no longer has.
+2. Release 0.2.0 or 0.3.0 has started the latest run, and stored it only in the plan's overrides.
+3. They have times in the future, because the clock of the previous scheduler was ahead.
+4. A server is stopped for its backup, but svc.yml no longer has `snapshot: stop`.
+
+In a stored result, `trouble` is the failure code and `words` is the message.
+"""
 
 from dataclasses import replace
 
@@ -8,7 +20,7 @@ from holdfast.core.backups.run_book import RunBook
 from holdfast.core.backups.tasks import end_task, forgive, task_of
 from holdfast.core.backups.tries import cancel
 from holdfast.core.plans.derive import step_name
-from holdfast.core.records.backups import BackupRecord
+from holdfast.core.records.backups import BackupRecord, Trial
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.runs import InstanceResults, Result, ResultCode, Run, RunLog
 from holdfast.core.records.step_status import is_stopped_for_backup
@@ -19,157 +31,246 @@ from holdfast.service.model import TRIAL, trial_plan
 
 
 def run_plans(ledger: Ledger) -> dict[str, str]:
-    """Return the plans that have runs, each with its pod type."""
-    return {
-        plan: pod.type
-        for task, (pod, backup) in ledger.service.backups.items()
-        for plan in (task, trial_plan(backup.name))
-    }
+    """Return the pod type of each backup plan and each test restore plan, by the plan's name."""
+    pod_types = {}
+    for backup_plan, (pod_spec, backup) in ledger.service.backups.items():
+        pod_types[backup_plan] = pod_spec.type
+        pod_types[trial_plan(backup.name)] = pod_spec.type
+    return pod_types
 
 
 def prepare(ledger: Ledger, now: float) -> list[RunBook]:
-    """Return the books of all plans, once their records are as the runners expect them."""
-    plans = run_plans(ledger)
-    for plan in [plan for plan in ledger.backups if plan not in plans]:
-        ledger.drop_backup(plan)
-    for plan in [plan for plan in ledger.runs if plan not in plans]:
-        ledger.drop_runs(plan)
-    for (plan, name), known in sorted(ledger.results.items(), key=lambda each: each[0]):
-        if plans.get(plan) != type_of(name) or ledger.rank(name) is None:
-            task = task_of(ledger, name, f"backup-{plan.partition('-')[2]}")
-            if known.running is not None and task is not None:
-                end_task(ledger, name, task.name, "svc.yml no longer asks for it", now)
-            ledger.drop_results(plan, name)
-    books = [RunBook(ledger, plan) for plan in plans]
+    """Correct the records, and return a `RunBook`, the access to its records, for each plan."""
+    pod_types = run_plans(ledger)
+    _drop_obsolete_records(ledger, pod_types, now)
+    books = [RunBook(ledger, plan) for plan in pod_types]
     for book in books:
         if book.plan not in ledger.runs:
             record = ledger.backups.get(book.task)
             since = record.since if record is not None else now
-            ledger.put_runs(RunLog(book.plan, book.orders.started or since))
-        latest = book.log.latest
-        if book.orders.run > (latest.number if latest is not None else 0):
-            _adopt(book, now)
-        _correct_times(book, now)
+            ledger.put_runs(RunLog(book.plan, due_from=book.orders.started or since))
+        latest_run = book.log.latest
+        latest_number = latest_run.number if latest_run is not None else 0
+        if book.orders.run > latest_number:
+            _import_run_of_old_release(book, now)
+        _correct_times_of_runs(book, now)
+        _correct_times_of_results(book, now)
+        _correct_times_of_backup_record(book, now)
         if not book.stops and not book.verifies:
-            _end_stops(book, now)
+            _cancel_tries_of_stopped_servers(book, now)
     return books
 
 
-def _end_stops(book: RunBook, now: float) -> None:
-    """End the backups of stopped servers: svc.yml has another method, so these start again."""
-    for known in book.recorded():
-        name, running = known.instance, known.running
-        if running is None or not is_stopped_for_backup(book.ledger.pods.get(name)):
+def _drop_obsolete_records(ledger: Ledger, pod_types: dict[str, str], now: float) -> None:
+    """Drop the records of plans and instances that svc.yml no longer has, and kill their tries."""
+    for plan in [plan for plan in ledger.backups if plan not in pod_types]:
+        ledger.drop_backup(plan)
+    for plan in [plan for plan in ledger.runs if plan not in pod_types]:
+        ledger.drop_runs(plan)
+    for (plan, name), results in sorted(ledger.results.items(), key=lambda item: item[0]):
+        if pod_types.get(plan) == type_of(name) and ledger.rank(name) is not None:
+            continue
+        section = plan.partition("-")[2]
+        task = task_of(ledger, name, f"backup-{section}")
+        if results.running is not None and task is not None:
+            end_task(ledger, name, task.name, "svc.yml no longer asks for it", now)
+        ledger.drop_results(plan, name)
+
+
+def _cancel_tries_of_stopped_servers(book: RunBook, now: float) -> None:
+    """Cancel the tries that have stopped a server, so that the server starts again.
+
+    A try whose task has already ended is left alone. Its result is recorded as usual.
+    """
+    for results in book.recorded():
+        name = results.instance
+        running_try = results.running
+        if running_try is None or not is_stopped_for_backup(book.ledger.pods.get(name)):
             continue
         task = task_of(book.ledger, name, book.task)
-        if task is None or not task.dead or RunId.of(task).number != running.run:
+        has_ended = task is not None and task.dead and RunId.of(task).number == running_try.run
+        if not has_ended:
             cancel(book, name, ResultCode.CANCELLED, "svc.yml no longer has `snapshot: stop`", now)
 
 
-def _adopt(book: RunBook, now: float) -> None:
-    """Make the record of the run that release 0.2.0 or 0.3.0 has started last."""
-    orders, latest = book.orders, book.log.latest
-    for name in book.names():
-        if (running := book.known(name).running) is not None:
-            book.put(book.known(name), replace(running, code=ResultCode.CANCELLED, ended=now))
-    if latest is not None and latest.rest is None and not latest.ended:
-        book.close(latest, ResultCode.CANCELLED, now)
-    # Nobody is known to wait for it, so it has the patience of a scheduled one.
-    run = Run(orders.run, "", True, orders.started, book.pod.count)
-    run = replace(run, backup_id=orders.parameters.get(TRIAL, ""))
+def _import_run_of_old_release(book: RunBook, now: float) -> None:
+    """Create the records of the last run that release 0.2.0 or 0.3.0 has started."""
+    overrides = book.orders
+    _cancel_recorded_run(book, now)
+    run = Run(
+        number=overrides.run,
+        by="",
+        scheduled=True,  # no operator is known to wait, so the longer time limits apply
+        began=overrides.started,
+        count=book.pod.count,
+        backup_id=overrides.parameters.get(TRIAL, ""),
+    )
     book.put_run(run)
-    book.ledger.put_runs(replace(book.log, due_from=orders.started or book.log.due_from))
-    enough = False
+    book.ledger.put_runs(replace(book.log, due_from=overrides.started or book.log.due_from))
+
+    has_success = False
     for name in book.names():
-        if (result := _former_result(book, run, name, now)) is not None:
+        result = _result_under_old_release(book, run, name, now)
+        if result is not None:
             book.put(book.known(name), result)
-            enough = enough or (result.code.is_good and bool(book.backup.member))
+            has_success = has_success or result.code.is_good
         task = task_of(book.ledger, name, book.task)
-        if task is not None and RunId.of(task).plan == book.plan:  # the result has its failure
-            forgive(book.ledger, name, book.task)
-    if enough:
+        if task is not None and RunId.of(task).plan == book.plan:
+            forgive(book.ledger, name, book.task)  # the result keeps the task's failure
+    if has_success and book.backup.member:  # with `member`, one instance backs up for all
         book.close(run, ResultCode.LEFT, now)
 
 
-def _former_result(book: RunBook, run: Run, name: str, now: float) -> Result | None:
-    ledger, orders = book.ledger, book.orders
+def _cancel_recorded_run(book: RunBook, now: float) -> None:
+    """Mark the open run and its tries as cancelled, since the old release started a later run."""
+    latest_run = book.log.latest
+    for name in book.names():
+        results = book.known(name)
+        if (running_try := results.running) is not None:
+            book.put(results, replace(running_try, code=ResultCode.CANCELLED, ended=now))
+    if latest_run is not None and latest_run.rest is None and not latest_run.ended:
+        book.close(latest_run, ResultCode.CANCELLED, now)
+
+
+def _result_under_old_release(book: RunBook, run: Run, name: str, now: float) -> Result | None:
+    """Derive an instance's result in the imported run. Return None if its try has not begun."""
+    ledger = book.ledger
+    overrides = book.orders
     record = ledger.backups.get(book.task) or BackupRecord(book.task, now)
-    step = book.pod.type, step_name(name, (book.task,))
+    plan_step = book.pod.type, step_name(name, (book.task,))
     task = task_of(ledger, name, book.task)
-    launched = task is not None and RunId.of(task) == RunId(book.plan, run.number)
-    made, trial = record.made.get(name, -1.0), record.trials.get(name)
-    if not book.verifies and made >= run.began > 0:
-        return Result(run.number, ResultCode.MADE, 1, made, made, ended=made)
-    if step not in orders.done | orders.forced:
-        if not launched and not (book.stops and is_stopped_for_backup(ledger.pods.get(name))):
+    was_launched = task is not None and RunId.of(task) == RunId(book.plan, run.number)
+
+    made_at = record.made.get(name, -1.0)
+    if not book.verifies and made_at >= run.began > 0:
+        return Result(run.number, ResultCode.MADE, 1, at=made_at, began=made_at, ended=made_at)
+
+    if plan_step not in overrides.done | overrides.forced:
+        is_stopped = book.stops and is_stopped_for_backup(ledger.pods.get(name))
+        if not was_launched and not is_stopped:
             return None
-        deadline = now + book.timeout  # it had none, so its time begins now
-        return Result(run.number, ResultCode.RUNNING, 1, now, now, deadline, 0.0, run.backup_id)
-    if book.verifies and trial is not None and trial.at >= run.began:
-        result = Result(run.number, ResultCode.VERIFIED, 1, trial.at, trial.at, ended=trial.at)
-        if trial.fault is None:
-            return result
-        trouble = int(Trouble.OTHER)
-        return replace(result, code=ResultCode.FAILED, trouble=trouble, words=trial.fault.text)
+        return Result(
+            run.number,
+            ResultCode.RUNNING,
+            tries=1,
+            at=now,
+            began=now,
+            deadline=now + book.timeout,  # the old release had no deadline
+            backup_id=run.backup_id,
+        )
+
+    # The instance's step of the plan is complete. Find out how it has ended.
+    test = record.trials.get(name)
+    if book.verifies and test is not None and test.at >= run.began:
+        return _result_of_test_restore(run, test)
     if book.backup.member:
-        return Result(run.number, ResultCode.LEFT, 1, anyone=step in orders.forced)
-    if launched and task is not None and task.failed is not None and task.failures:
-        trouble, words = int(Trouble.OTHER), task.failed.text
-        return Result(run.number, ResultCode.FAILED, 1, trouble=trouble, words=words)
+        return Result(run.number, ResultCode.LEFT, tries=1, anyone=plan_step in overrides.forced)
+    if was_launched and task is not None and task.failed is not None and task.failures:
+        failed = Result(run.number, ResultCode.FAILED, tries=1)
+        return replace(failed, trouble=int(Trouble.OTHER), words=task.failed.text)
     return Result(run.number, ResultCode.FORCED)
 
 
-def _correct_times(book: RunBook, now: float) -> None:
-    """Bring back the times that a clock has stored which was ahead of this one.
+def _result_of_test_restore(run: Run, test: Trial) -> Result:
+    """Convert the old release's record of a test restore into a result."""
+    result = Result(run.number, ResultCode.VERIFIED, 1, at=test.at, began=test.at, ended=test.at)
+    if test.fault is None:
+        return result
+    return replace(
+        result, code=ResultCode.FAILED, trouble=int(Trouble.OTHER), words=test.fault.text
+    )
 
-    Nobody knows how long ago that was. So the next run is due at once, and a server that is stopped
-    for a backup starts.
+
+def _is_in_future(time: float, now: float) -> bool:
+    return time > now + TOLERANCE_SECONDS
+
+
+def _not_in_future(time: float, now: float) -> float:
+    """Return the stored time, or `now` if a clock that was ahead has stored it."""
+    return now if _is_in_future(time, now) else time
+
+
+def _has_future_time(result: Result, now: float) -> bool:
+    return _is_in_future(max(result.at, result.began, result.ended), now)
+
+
+def _correct_times_of_runs(book: RunBook, now: float) -> None:
+    """Correct future times in the log of runs.
+
+    If the last start is in the future, its true time is unknown. So the next run is due at once.
     """
-    ledger, log, latest = book.ledger, book.log, now + TOLERANCE_SECONDS
+    log = book.log
+    runs = tuple(
+        replace(run, began=_not_in_future(run.began, now), ended=_not_in_future(run.ended, now))
+        for run in log.runs
+    )
+    due_from = 0.0 if _is_in_future(log.due_from, now) else log.due_from
+    corrected = replace(log, due_from=due_from, runs=runs)
+    if corrected != log:
+        book.ledger.put_runs(corrected)
 
-    def past(time: float) -> float:
-        return now if time > latest else time
 
-    def mended(result: Result) -> Result:
-        deadline = result.deadline
-        if max(result.at, result.began, result.ended) > latest:
-            goes_on = result.code is ResultCode.RUNNING and not book.stops
-            deadline = min(deadline, now + book.timeout if goes_on else now)
-        began = past(result.began)
-        if result.code is ResultCode.RUNNING and began:  # `timeout` may be shorter than it was
-            deadline = min(deadline, began + book.timeout)
-        return replace(
-            result, at=past(result.at), began=began, deadline=deadline, ended=past(result.ended)
-        )
-
-    runs = tuple(replace(run, began=past(run.began), ended=past(run.ended)) for run in log.runs)
-    new_log = replace(log, due_from=0.0 if log.due_from > latest else log.due_from, runs=runs)
-    if new_log != log:
-        ledger.put_runs(new_log)
-    for known in book.recorded():
-        results = filter(None, (*known.results, known.last, known.good))
-        if all(
-            r.code is not ResultCode.RUNNING and max(r.at, r.began, r.ended) <= latest
-            for r in results
-        ):
+def _correct_times_of_results(book: RunBook, now: float) -> None:
+    """Correct future times in the instances' results, and the deadlines of running tries."""
+    for results in book.recorded():
+        if not _may_need_correction(results, now):
             continue
-        ahead = known.last is not None and known.last.ended > latest
-        new: InstanceResults = replace(
-            known,
-            results=tuple(map(mended, known.results)),
-            last=known.last and mended(known.last),
-            good=known.good and mended(known.good),
-            rests_until=0.0 if ahead else known.rests_until,
+        ended_in_future = results.last is not None and _is_in_future(results.last.ended, now)
+        corrected = replace(
+            results,
+            results=tuple(_corrected_result(book, result, now) for result in results.results),
+            last=results.last and _corrected_result(book, results.last, now),
+            good=results.good and _corrected_result(book, results.good, now),
+            rests_until=0.0 if ended_in_future else results.rests_until,
         )
-        if new != known:
-            ledger.put_results(new)
-    if (record := ledger.backups.get(book.plan)) is not None:
-        new_record = replace(
-            record,
-            since=past(record.since),
-            made={name: past(at) for name, at in record.made.items()},
-            renewed={name: past(at) for name, at in record.renewed.items()},
-            trials={name: replace(t, at=past(t.at)) for name, t in record.trials.items()},
-        )
-        if new_record != record:
-            ledger.put_backup(new_record)
+        if corrected != results:
+            book.ledger.put_results(corrected)
+
+
+def _may_need_correction(results: InstanceResults, now: float) -> bool:
+    """Return whether one of the instance's results is running or has a time in the future."""
+    for result in (*results.results, results.last, results.good):
+        if result is None:
+            continue
+        if result.code is ResultCode.RUNNING or _has_future_time(result, now):
+            return True
+    return False
+
+
+def _corrected_result(book: RunBook, result: Result, now: float) -> Result:
+    """Return the result without future times, and with a deadline that fits `timeout`."""
+    is_running = result.code is ResultCode.RUNNING
+    deadline = result.deadline
+    if _has_future_time(result, now):
+        # It is unknown how long a stopped server has been down, so its try ends at once.
+        may_continue = is_running and not book.stops
+        deadline = min(deadline, now + book.timeout if may_continue else now)
+    began = _not_in_future(result.began, now)
+    if is_running and began:  # `timeout` in svc.yml may have become shorter
+        deadline = min(deadline, began + book.timeout)
+    return replace(
+        result,
+        at=_not_in_future(result.at, now),
+        began=began,
+        deadline=deadline,
+        ended=_not_in_future(result.ended, now),
+    )
+
+
+def _correct_times_of_backup_record(book: RunBook, now: float) -> None:
+    """Correct future times in the record of the last good backups and the last test restores."""
+    record = book.ledger.backups.get(book.plan)
+    if record is None:
+        return
+    corrected = replace(
+        record,
+        since=_not_in_future(record.since, now),
+        made={name: _not_in_future(time, now) for name, time in record.made.items()},
+        renewed={name: _not_in_future(time, now) for name, time in record.renewed.items()},
+        trials={
+            name: replace(test, at=_not_in_future(test.at, now))
+            for name, test in record.trials.items()
+        },
+    )
+    if corrected != record:
+        book.ledger.put_backup(corrected)

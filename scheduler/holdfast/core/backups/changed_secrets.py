@@ -1,6 +1,10 @@
-"""Finds the secrets that have changed since a backup, whose data may have the former passwords.
+"""Finds the secrets that have changed since a backup was made.
 
-Only the changes count that this scheduler has seen: nothing about values is stored.
+Restored data may contain the previous value of a secret, such as a database password. Logins with
+the current value then fail. So the list of backups and the reply to a restore warn of such secrets.
+
+Only the changes that this scheduler process has seen count, because nothing about the values of
+secrets is stored. `Shortage`, the state of the service's secrets, has the versions seen so far.
 """
 
 from collections.abc import Iterable
@@ -12,23 +16,29 @@ from holdfast.service.model import ServiceSpec
 
 
 def changed_since(service: ServiceSpec, backup: Backup, shortage: Shortage) -> list[str]:
-    """Return the paths of the secrets of its pod that had another value when the backup began, or
-    an unknown one before a change."""
-    pods = (pod for pod in service.pods if pod.type == type_of(backup.instance))
-    paths = {each.secret for pod in pods for each in pod.secrets}
-    return sorted(
-        path
-        for path, versions in shortage.versions.items()
-        if path in paths and number_at(versions, backup.at) != versions[-1].number
-    )
+    """Return the paths of the pod type's secrets that have changed since the backup began.
+
+    A secret also counts if its value at that time is unknown, and a later change was seen.
+    """
+    used_paths: set[str] = set()
+    for pod_spec in service.pods:
+        if pod_spec.type == type_of(backup.instance):
+            used_paths.update(secret.secret for secret in pod_spec.secrets)
+    changed_paths = []
+    for path, versions in shortage.versions.items():
+        if path in used_paths and number_at(versions, backup.at) != versions[-1].number:
+            changed_paths.append(path)
+    return sorted(changed_paths)
 
 
 def secret_notes(service: ServiceSpec, backups: Iterable[Backup], shortage: Shortage) -> list[str]:
-    """Return a sentence for the operator who restores these backups, if a secret has changed."""
-    paths = sorted({path for each in backups for path in changed_since(service, each, shortage)})
+    """Return one warning if a secret has changed since any of the backups, or an empty list."""
+    paths: set[str] = set()
+    for backup in backups:
+        paths.update(changed_since(service, backup, shortage))
     if not paths:
         return []
     return [
-        f"The value of secret {', '.join(paths)} has CHANGED since the backup. If the data has the"
-        " former one, logins fail until you put that back, or change it in the data"
+        f"The value of secret {', '.join(sorted(paths))} has CHANGED since the backup. If the data"
+        " has the former one, logins fail until you put that back, or change it in the data"
     ]

@@ -1,19 +1,24 @@
-"""Asks the agent of an instance whether a backup or a restore would succeed, before anything stops.
+"""Checks on an instance's agent whether a backup or a restore would succeed, before anything stops.
 
-The question is a launch of the backup's task beside the server, in Mode.CHECK_BACKUP or
-CHECK_RESTORE. Nothing of it is stored but that launch: a new core ends the task, and asks again.
+A restore stops the server of a pod instance, and so does a backup with `snapshot: stop`. The server
+should not go down for a repository that the agent cannot even reach. So the backup's task is first
+launched beside the running server, in the mode CHECK_BACKUP or CHECK_RESTORE.
 
-To hold a command until there is an answer, call this each time that the command is tried:
+This module asks for the launch by putting a *turn* into the ledger (the service's records in
+memory). A turn says what the task is to be launched for. Only the launch is stored, not the
+question or the answer. A new core kills the task of a check, and the caller asks again.
 
-    answer = checks.answer(name, backup, now, source, seconds)
-    if answer.verdict is Verdict.PENDING:
-        raise _Deferred          # the core tries the command again in each step
+To hold a command until there is an answer, do this each time that the command is tried:
+
+    answer = checks.ask(name, section, now, source, seconds)
+    if answer.status is BackupCheckStatus.PENDING:
+        raise CommandDeferred    # the core tries the command again in each step
     checks.forget(name)          # a command that is typed again gets a new answer
-    if answer.verdict is Verdict.NO:
-        raise Conflict(answer.words)
+    if answer.status is BackupCheckStatus.NO:
+        raise Conflict(answer.message)
 
-For several instances, ask about all of them before you defer: their checks run at once, and their
-answers stay valid equally long. Forget them only when none is pending.
+For several instances, ask about all of them before you defer. Their checks then run at the same
+time, and their answers stay valid equally long. Forget the answers only when none is pending.
 """
 
 from collections.abc import Callable
@@ -30,182 +35,251 @@ from holdfast.core.instances.availability import is_down
 from holdfast.core.outbox import Outbox
 from holdfast.core.pacing import SLICE, take
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import BackupSource, Pod
+from holdfast.core.records.pods import BackupSource, Pod, Task
 from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.core.records.turns import Turn, check_run, is_check
 from holdfast.core.tasks.backup_end import backup_end
 from holdfast.service.model import backup_task
 
 LIMIT_SECONDS = 300.0
-"""The usual time for an answer."""
+"""The default time limit of a check."""
 
 VALID_SECONDS = 60.0
-"""An answer is forgotten so long after the end of that time."""
+"""An answer is forgotten this long after the deadline of its check."""
+
+MAX_SCANNED_PER_STEP = 4 * SLICE
+"""How many changed instances one step searches for checks that no caller waits for."""
 
 
 class Verdict(Enum):
+    """The state of a check."""
+
     PENDING = auto()
+    """The check waits for its launch, or runs."""
     YES = auto()
+    """The check has passed."""
     NO = auto()
+    """The check has failed, or could not run."""
 
 
 class Answer(NamedTuple):
-    """A no has a `trouble`, and `words` for people.
-
-    Trouble.UNDECIDED means that the check did not run, so it says nothing about the backup: the
-    agent is unreachable, or the instance has no reservation, is paused, being replaced or busy.
-    Trouble.TIMED_OUT means that it ran, and did not end in time.
-    """
+    """The answer of a check."""
 
     verdict: Verdict
     trouble: Trouble | None = None
+    """The failure code of a NO; otherwise None.
+
+    UNDECIDED means that the check did not run, so the answer says nothing about the backup: the
+    agent is unreachable, or the instance has no reservation, is paused, is being replaced or is
+    busy. TIMED_OUT means that the check ran, and did not end in time.
+    """
     words: str = ""
+    """The reason for a NO, or the task's last message after a YES."""
 
 
 PENDING = Answer(Verdict.PENDING)
+"""The answer of every check that has not ended."""
 
 
 class _Question(NamedTuple):
-    name: str
+    """The subject of a check. Callers with an equal question share one check."""
+
+    instance: str
     task: str
+    """The name of the backup's task."""
     source: BackupSource | None
+    """The backup to restore. None asks whether a backup can be made."""
 
 
 @dataclass(slots=True)
-class _Asked:
-    """`turn` is None while the task has other work."""
+class _CheckProgress:
+    """How far the check for one question is."""
 
-    at: float
+    asked_at: float
     deadline: float
     turn: Turn | None = None
+    """The request to launch the task for this check. None while the task has other work."""
     answer: Answer = PENDING
 
 
 class BackupChecks:
-    """Asks, and remembers the answers for a short time. The core calls `step` before commands."""
+    """Starts checks, and keeps their answers for a short time.
 
-    def __init__(self, ledger: Ledger, out: Outbox, new_id: Callable[[], str]) -> None:
+    The core calls `step` in each of its steps, before it carries out commands.
+    """
+
+    def __init__(self, ledger: Ledger, outbox: Outbox, new_id: Callable[[], str]) -> None:
         self._ledger = ledger
-        self._out = out
+        self._outbox = outbox
         self._new_id = new_id
-        self._asked: dict[_Question, _Asked] = {}
+        self._checks: dict[_Question, _CheckProgress] = {}
+        """The pending checks, and the ended checks whose answer is still valid."""
         self._changes = ledger.changes.follow() if ledger.service.backups else {}
+        """The names of the instances that have changed. The ledger adds to this ordered set."""
 
     def answer(
         self,
         name: str,
-        backup: str,
+        section: str,
         now: float,
         source: BackupSource | None = None,
         seconds: float = LIMIT_SECONDS,
     ) -> Answer:
-        """Return whether the instance can make the `backup` of svc.yml, or with a `source` whether
-        it can be restored from that. The first call asks; after `seconds` none is PENDING."""
-        question = _Question(name, backup_task(backup), source)
-        if question not in self._asked:
-            self._asked[question] = _Asked(now, now + seconds)
-            self._follow(question, now)
-        return self._asked[question].answer
+        """Return whether the instance can make the backup of that `section` of svc.yml.
 
-    def refusal(self, pod: Pod, task: str, now: float) -> str | None:
-        """Return why the instance must not stop for the backup of that task yet, for the gate."""
-        answer = self.answer(pod.name, self._ledger.service.backups[task][1].name, now)
+        With a `source`, return whether the instance can be restored from that backup. The first
+        call starts the check. The answer is PENDING for at most `seconds`.
+        """
+        question = _Question(name, backup_task(section), source)
+        if question not in self._checks:
+            self._checks[question] = _CheckProgress(now, now + seconds)
+            self._advance(question, now)
+        return self._checks[question].answer
+
+    def refusal(self, pod: Pod, task_name: str, now: float) -> str | None:
+        """Return why the instance must not stop for its backup yet; None once the check has passed.
+
+        The gate, which decides whether an instance may be stopped on purpose, calls this method.
+        """
+        _, backup = self._ledger.service.backups[task_name]
+        answer = self.answer(pod.name, backup.name, now)
         if answer.verdict is Verdict.YES:
             return None
         return answer.words or "its repository is checked before it stops for its backup"
 
-    def known(self, name: str, backup: str) -> Answer | None:
-        """Return the answer on a backup without asking; None if nobody has asked."""
-        asked = self._asked.get(_Question(name, backup_task(backup), None))
-        return asked.answer if asked is not None else None
+    def known(self, name: str, section: str) -> Answer | None:
+        """Return the answer of the check before a backup. Return None if there is no such check."""
+        check = self._checks.get(_Question(name, backup_task(section), None))
+        return check.answer if check is not None else None
 
     def forget(self, name: str, of_restores: bool = True) -> None:
-        """Forget the answers on restores of the instance, or else on its backups. What is pending
-        goes on: others may wait for it."""
-        for question, asked in list(self._asked.items()):
-            meant = question.name == name and (question.source is not None) == of_restores
-            if meant and asked.answer is not PENDING:
-                del self._asked[question]
+        """Forget the instance's answers on restores, or with `of_restores=False` on backups.
+
+        Pending checks go on, because other callers may wait for them.
+        """
+        for question, check in list(self._checks.items()):
+            if question.instance != name or check.answer is PENDING:
+                continue
+            is_of_restore = question.source is not None
+            if is_of_restore == of_restores:
+                del self._checks[question]
 
     def step(self, now: float) -> None:
-        """Take in the ends of checks, start those that wait, and end those of a former core."""
-        for question, asked in list(self._asked.items()):
-            if asked.answer is PENDING:
-                self._follow(question, now)
-            elif now > asked.deadline + VALID_SECONDS:
-                del self._asked[question]
-        for name in take(self._changes, 4 * SLICE):
-            pod = self._ledger.pods.get(name)
-            for task in pod.tasks if pod is not None else ():
-                if is_check(task.run) and not task.dead and task.stopping is None:
-                    turn = self._ledger.turn_of(name, task.name)
-                    if turn is None or turn.run != task.run:
-                        end_task(self._ledger, name, task.name, "nobody waits for the check", now)
+        """Advance the pending checks, drop expired answers, and kill abandoned checks."""
+        for question, check in list(self._checks.items()):
+            if check.answer is PENDING:
+                self._advance(question, now)
+            elif now > check.deadline + VALID_SECONDS:
+                del self._checks[question]
+        for name in take(self._changes, MAX_SCANNED_PER_STEP):
+            self._kill_abandoned_checks(name, now)
 
-    def _follow(self, question: _Question, now: float) -> None:
-        ledger, asked, name = self._ledger, self._asked[question], question.name
-        task, turn = task_of(ledger, name, question.task), asked.turn
-        launched = task is not None and turn is not None and task.run == turn.run
-        seconds = f"{asked.deadline - asked.at:.0f} s"
-        if task is not None and turn is not None and turn.is_over(task):
-            end = backup_end(task)
-            trouble = Trouble.UNDECIDED if end.trouble is Trouble.STOPPED else end.trouble
-            self._end(question, Answer(Verdict.NO if trouble else Verdict.YES, trouble, end.words))
-        elif why := self._obstacle(question):
-            self._end(question, Answer(Verdict.NO, Trouble.UNDECIDED, f"{name} {why}"))
-        elif now >= asked.deadline and launched:
-            words = f"the check of the repository on the agent of {name} took more than {seconds}"
-            self._end(question, Answer(Verdict.NO, Trouble.TIMED_OUT, words))
-        elif now >= asked.deadline:
-            why = "did not start the check" if turn else f"was busy with {question.task}"
-            words = f"{name} {why} for {seconds}"
-            self._end(question, Answer(Verdict.NO, Trouble.UNDECIDED, words))
-        elif turn is None and self._is_free(question):
-            mode = Mode.CHECK_RESTORE if question.source else Mode.CHECK_BACKUP
-            run = check_run(mode, self._new_id())
-            waiting = None if question.source else ledger.turn_of(name, question.task)
-            parameters = waiting.parameters if waiting else {}  # they are for `member`
-            asked.turn = Turn(question.task, run, asked.deadline, parameters, question.source)
-            forgive(ledger, name, question.task)
-            ledger.set_turn(name, f"check {question.task}", asked.turn)
+    def _kill_abandoned_checks(self, name: str, now: float) -> None:
+        """Kill the instance's checks that have no turn, such as the checks of a previous core."""
+        pod = self._ledger.pods.get(name)
+        if pod is None:
+            return
+        for task in pod.tasks:
+            if not is_check(task.run) or task.dead or task.stopping is not None:
+                continue
+            turn = self._ledger.turn_of(name, task.name)
+            if turn is None or turn.run != task.run:
+                end_task(self._ledger, name, task.name, "nobody waits for the check", now)
 
-    def _obstacle(self, question: _Question) -> str:
-        """Return why the check cannot run; "" if it can."""
-        ledger, pod = self._ledger, self._ledger.pods.get(question.name)
+    def _advance(self, question: _Question, now: float) -> None:
+        """End a pending check if its answer is known. Otherwise have it launched, if possible."""
+        check = self._checks[question]
+        task = task_of(self._ledger, question.instance, question.task)
+        if task is not None and check.turn is not None and check.turn.is_over(task):
+            self._end(question, _answer_of_ended_task(task))
+        elif reason := self._why_cannot_run(question):
+            message = f"{question.instance} {reason}"
+            self._end(question, Answer(Verdict.NO, Trouble.UNDECIDED, message))
+        elif now >= check.deadline:
+            self._end(question, _answer_at_deadline(question, check, task))
+        elif check.turn is None and self._is_task_free(question):
+            self._request_launch(question, check)
+
+    def _request_launch(self, question: _Question, check: _CheckProgress) -> None:
+        ledger = self._ledger
+        name = question.instance
+        mode = Mode.CHECK_RESTORE if question.source else Mode.CHECK_BACKUP
+        run = check_run(mode, self._new_id())
+        # The check before a backup runs the `member` command, which needs the backup's parameters.
+        backup_turn = None if question.source else ledger.turn_of(name, question.task)
+        parameters = backup_turn.parameters if backup_turn else {}
+        check.turn = Turn(question.task, run, check.deadline, parameters, question.source)
+        forgive(ledger, name, question.task)
+        ledger.set_turn(name, f"check {question.task}", check.turn)
+
+    def _why_cannot_run(self, question: _Question) -> str | None:
+        """Return why the check cannot run, as a phrase that follows the instance's name."""
+        ledger = self._ledger
+        pod = ledger.pods.get(question.instance)
         if pod is None or pod.reservation is None or not pod.tasks:
             return "has no place on an agent"
-        but = [] if question.task in ledger.paused.get(pod.name, ()) else [Activity.PAUSE]
-        if why := obstacle(ledger, Activity.REPOSITORY_CHECK, pod.name, but=but, subject=""):
-            return why.lstrip()
+        # A pause matters only if it includes the backup's task.
+        is_task_paused = question.task in ledger.paused.get(pod.name, ())
+        ignored = [] if is_task_paused else [Activity.PAUSE]
+        conflict = obstacle(ledger, Activity.REPOSITORY_CHECK, pod.name, but=ignored, subject="")
+        if conflict:
+            return conflict.lstrip()
         if all(spec.name != question.task for spec in ledger.spec_of(pod).tasks):
             return f"does not have {question.task} yet"
         if any(task.uncertain for task in pod.tasks):
             return "is on an unreachable agent"
         if question.source is None and is_down(ledger, pod) and not is_stopped_for_backup(pod):
-            return "does not serve"  # the check would start before its server, and hold that up
-        return ""
+            return "does not serve"  # the check would start before the server, and delay its start
+        return None
 
-    def _is_free(self, question: _Question) -> bool:
-        """Return whether the task has no other work that has begun."""
-        pod = self._ledger.pods[question.name]
-        task, turn = pod.task(question.task), self._ledger.turn_of(pod.name, question.task)
-        if turn is not None and (turn.is_check or is_stopped_for_backup(pod)):
+    def _is_task_free(self, question: _Question) -> bool:
+        """Return whether the backup's task has no other work that has begun."""
+        pod = self._ledger.pods[question.instance]
+        task = pod.task(question.task)
+        other_turn = self._ledger.turn_of(pod.name, question.task)
+        if other_turn is not None and (other_turn.is_check or is_stopped_for_backup(pod)):
             return False
-        # The end of another turn must be noted before the next launch takes its place.
-        return task is None or (task.dead and (turn is None or turn.run != task.run))
+        if task is None:
+            return True
+        # A launch replaces the task's record. So the other turn must first have read its result.
+        is_result_unread = other_turn is not None and other_turn.run == task.run
+        return task.dead and not is_result_unread
 
     def _end(self, question: _Question, answer: Answer) -> None:
-        ledger, asked, name = self._ledger, self._asked[question], question.name
-        asked.answer = answer
+        """Keep the answer, log a failure, and remove the check's turn."""
+        ledger = self._ledger
+        name = question.instance
+        check = self._checks[question]
+        check.answer = answer
         ledger.changes.look_again(name)
+        # LEFT_TO_ANOTHER is no failure: `member` says that another instance makes the backup.
         if answer.verdict is Verdict.NO and answer.trouble is not Trouble.LEFT_TO_ANOTHER:
-            what = "restore" if question.source else "backup"
-            self._out.log(f"{name}: the check before the {what} failed: {answer.words}")
-        if asked.turn is None:
+            operation = "restore" if question.source else "backup"
+            self._outbox.log(f"{name}: the check before the {operation} failed: {answer.words}")
+        if check.turn is None:
             return
         ledger.set_turn(name, f"check {question.task}", None)
         task = task_of(ledger, name, question.task)
-        if task is not None and task.run == asked.turn.run and task.dead and task.failed:
-            # A no is an answer, and no failure of the instance.
-            answered = replace(task, failures=0, not_before=0.0, failed=None)
-            ledger.put_pod(ledger.pods[name].with_task(answered))
+        if task is not None and task.run == check.turn.run and task.dead and task.failed:
+            # The task says NO by failing. That must not count as a failure of the instance.
+            without_failure = replace(task, failures=0, not_before=0.0, failed=None)
+            ledger.put_pod(ledger.pods[name].with_task(without_failure))
+
+
+def _answer_of_ended_task(task: Task) -> Answer:
+    end = backup_end(task)
+    failure_code = end.trouble
+    if failure_code is Trouble.STOPPED:  # a killed check says nothing about the backup
+        failure_code = Trouble.UNDECIDED
+    return Answer(Verdict.NO if failure_code else Verdict.YES, failure_code, end.words)
+
+
+def _answer_at_deadline(question: _Question, check: _CheckProgress, task: Task | None) -> Answer:
+    """Return the NO for a check that has not ended in time. `task` is the task's last launch."""
+    name = question.instance
+    limit = f"{check.deadline - check.asked_at:.0f} s"
+    if task is not None and check.turn is not None and task.run == check.turn.run:
+        message = f"the check of the repository on the agent of {name} took more than {limit}"
+        return Answer(Verdict.NO, Trouble.TIMED_OUT, message)
+    reason = "did not start the check" if check.turn else f"was busy with {question.task}"
+    return Answer(Verdict.NO, Trouble.UNDECIDED, f"{name} {reason} for {limit}")

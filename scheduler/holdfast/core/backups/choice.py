@@ -1,12 +1,21 @@
-"""Decides whether a backup can be restored as asked, and which instance gets which backup.
+"""Chooses which instance gets which backup, and refuses backups that cannot be restored as asked.
 
-It goes by what the backups say of themselves. For a restore in place and for a new service the
-rules are the same; each of them raises CannotRestore with the way out.
+The operator names one backup by its id. Other instances may need backups of the same *run*, which
+is one execution of the backup for all instances of the pod type. There are two cases:
+
+- `choose_for_restore` is for `holdfast restore`, which returns a running service to a backup.
+- `choose_for_new_service` is for a new service that begins with the data of backups.
+
+Both apply the same rules, and go by each backup's *manifest*: the description that is stored with
+the backup. Old backups have none. A rule either raises CannotRestore with a message that names the
+way out, or returns warnings for the operator.
+
+The parameter `force` has three values: True with `--force`, False without it, and None for a new
+service, which has no such option.
 """
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
-from datetime import UTC, datetime
 
 from holdfast.agent.backup.rules.manifest import FILES
 from holdfast.agent.backup.rules.method import restore_command
@@ -14,42 +23,50 @@ from holdfast.agent.backup.rules.trouble import Failed
 from holdfast.agent.backup.rules.work import LATEST
 from holdfast.core.backups.fit import too_small
 from holdfast.core.backups.guardrails import last_class, require_class
-from holdfast.core.backups.same_run import backups_of_run, began, installation_of, saved_count
+from holdfast.core.backups.point_in_time import parse_time, require_reachable_time
+from holdfast.core.backups.same_run import (
+    backups_of_run,
+    began,
+    installation_of,
+    is_for_all_instances,
+    saved_count,
+)
 from holdfast.core.errors import CannotRestore
 from holdfast.core.records.catalog import Backup, Found
 from holdfast.core.records.pods import BackupSource
 from holdfast.service.backup_section import UNPACK, writable_mounts
 from holdfast.service.instance_names import service_key, type_of
-from holdfast.service.model import (
-    RESTORE_TIME,
-    BackupSpec,
-    PodSpec,
-    ServiceSpec,
-    SnapshotMode,
-    VolumeKind,
-)
+from holdfast.service.model import BackupSpec, PodSpec, ServiceSpec, SnapshotMode, VolumeKind
 from holdfast.service.policy.guardrails import Guardrails
 from holdfast.service.policy.model import NO_POLICY, SitePolicy
 from holdfast.service.service_name import why_no_service_name
 
-NAMED = 10
-"""So many backups are named to somebody who does not know an id: a lost service lists none."""
+MAX_SUGGESTED_BACKUPS = 10
+"""How many backups the refusal of an unknown id names. A lost service cannot list its backups."""
 
 
 @dataclass(frozen=True, slots=True)
 class Choice:
-    """The `backups` that instances of the `pod` type get, by instance. If one is `for_all`, the
-    other instances get their data from the first. `notes` are sentences for the operator."""
+    """The backups that were chosen for a restore."""
 
     pod: PodSpec
+    """The pod type whose instances are restored."""
     spec: BackupSpec
+    """The section of `backups` in svc.yml that restores the backups."""
     backups: Mapping[str, Backup]
+    """The backups, by the instance that gets each."""
     for_all: bool
+    """Whether only the first instance gets a backup, and the others copy its data."""
     time: str
+    """The point in time to restore to: ISO 8601, `latest`, or "" for the time of the backup."""
     notes: tuple[str, ...]
+    """Warnings for the operator."""
 
     def sources(self, service: str = "") -> dict[str, BackupSource]:
-        """Return what is stored of it; `service` made the backups, if it is another one."""
+        """Return the choice in the form that the instances' records store, by instance.
+
+        `service` is the service that made the backups, or "" for the service that gets them.
+        """
         return {
             name: BackupSource(
                 backup.name,
@@ -65,117 +82,141 @@ class Choice:
 
 @dataclass(frozen=True, slots=True)
 class Beginning:
-    """What the instances of a new service begin with, by name, and sentences for the operator."""
+    """The backups with which a new service begins."""
 
     sources: Mapping[str, BackupSource]
+    """The backups, by the instance that gets each."""
     notes: tuple[str, ...]
+    """Warnings for the operator."""
 
 
 def in_place(
     service: ServiceSpec,
-    first: Backup,
-    found: Found,
+    named: Backup,
+    listing: Found,
     time: str,
     force: bool,
     installations: Collection[str],
     now: float,
 ) -> Choice:
-    """Return the backups with which the service goes back to the `first`. `installations` are the
-    ids that its framework has or had."""
-    pod, spec = section_of(service, first)
-    _refuse_unusable(first)
-    together = pod.min_serving_copies is not None
-    notes = _other_count(pod, first, found, together, force)
-    chosen = _of_all(pod, spec, first, found) if together else {first.instance: first}
-    made_by = installation_of(first)
-    if made_by and made_by not in installations:
-        notes.append(
-            f"Backup {first.id} is of ANOTHER installation of {service.name}, with the framework id"
-            f" {made_by}"
-        )
-    return _checked(pod, spec, first, chosen, found, time, force, notes, now)
+    """Return the backups with which a running service goes back to the `named` backup.
 
-
-def maker_of(service: ServiceSpec, given: str) -> str:
-    """Return the service whose backups must be listed for `first_sources`; "" for its own.
-
-    `team__db` leads to the folders of team/db, so it must also lead to its class of data.
+    `installations` are the current and previous ids of the service's framework.
     """
-    typed, _, id_ = given.rpartition("/")
-    made_by = typed.rstrip("/").replace("__", "/")
-    if typed and (why := why_no_service_name(made_by)):
-        raise CannotRestore(f"{typed!r} is not the name of a service: {why}")
-    if made_by and service_key(made_by) == service_key(service.name):
-        raise CannotRestore(
-            f"a copy of {made_by} needs another name, so that it never meets {made_by} or its"
-            f" backups. If {made_by} itself is lost, give {id_} alone"
+    pod, spec = _section_of(service, named)
+    _require_usable(named)
+    # Instances that hold copies of each other's data can only go back together.
+    together = pod.min_serving_copies is not None
+    warnings = _check_instance_count(pod, named, listing, together, force)
+    chosen = _backups_for_all(pod, spec, named, listing) if together else {named.instance: named}
+    installation = installation_of(named)
+    if installation and installation not in installations:
+        warnings.append(
+            f"Backup {named.id} is of ANOTHER installation of {service.name}, with the framework id"
+            f" {installation}"
         )
-    return made_by
+    return _checked_choice(pod, spec, named, chosen, listing, time, force, warnings, now)
+
+
+def maker_of(service: ServiceSpec, reference: str) -> str:
+    """Return the service in a reference SERVICE/ID to a backup, or "" for a plain ID.
+
+    The caller lists that service's backups for `choose_for_new_service`. `team__db` is read as
+    team/db: both names lead to the same directories, so both must lead to the same class of data.
+    """
+    typed_name, _, backup_id = reference.rpartition("/")
+    source_service = typed_name.rstrip("/").replace("__", "/")
+    if typed_name and (reason := why_no_service_name(source_service)):
+        raise CannotRestore(f"{typed_name!r} is not the name of a service: {reason}")
+    if source_service and service_key(source_service) == service_key(service.name):
+        raise CannotRestore(
+            f"a copy of {source_service} needs another name, so that it never meets"
+            f" {source_service} or its backups. If {source_service} itself is lost, give"
+            f" {backup_id} alone"
+        )
+    return source_service
 
 
 def first_sources(
     service: ServiceSpec,
-    given: str,
+    reference: str,
     time: str,
-    found: Found,
+    listing: Found,
     now: float,
     policy: SitePolicy = NO_POLICY,
     classes: Mapping[str, str] | None = None,
 ) -> Beginning:
-    """Return what the instances of a new service begin with.
+    """Return the backups with which the instances of a new service begin.
 
-    `given` is the id of one of its own backups, if the service was lost with its cluster, or
-    SERVICE/ID of another service, of which it becomes a copy. Nothing stops for it, so a backup may
-    be tried that has failed its test. `classes` are those of the framework's services.
+    `reference` is the ID of one of the service's own backups, if the service was lost with its
+    cluster. With SERVICE/ID the new service becomes a copy of another service. `classes` has the
+    data class of each service of the framework, by name.
+
+    No server stops for this restore, so a backup that has failed its test restore may be tried.
     """
-    made_by, id_ = maker_of(service, given), given.rpartition("/")[2]
-    first = found.with_id(id_)
-    if first is None:
-        raise CannotRestore(_not_found(id_, made_by or service.name, found))
-    pod, spec = section_of(service, first)
-    _refuse_unusable(first)
-    if made_by and not spec.new_identity:
+    source_service = maker_of(service, reference)
+    backup_id = reference.rpartition("/")[2]
+    named = listing.with_id(backup_id)
+    if named is None:
+        raise CannotRestore(_not_found_message(backup_id, source_service or service.name, listing))
+    pod, spec = _section_of(service, named)
+    _require_usable(named)
+    if source_service and not spec.new_identity:
         raise CannotRestore(
             f"backups.{spec.name} of svc.yml has no `new-identity`, so the copy could reach"
-            f" {made_by}. Write a command that changes what the data has of its cluster, such as"
-            " names and addresses of members. It runs after `restore`. If there is nothing of that,"
-            " write `new-identity: 'true'`"
+            f" {source_service}. Write a command that changes what the data has of its cluster,"
+            " such as names and addresses of members. It runs after `restore`. If there is nothing"
+            " of that, write `new-identity: 'true'`"
         )
-    notes = _other_count(pod, first, found, together=True, force=None)
-    chosen = _of_all(pod, spec, first, found)
-    rails = Guardrails.of(service, policy)
-    judged = *chosen.values(), *last_class(found)
-    require_class(rails, made_by or service.name, judged, classes or {})
-    choice = _checked(pod, spec, first, chosen, found, time, None, notes, now)
-    sizes = {volume.path: float(volume.size_mb) for volume in pod.all_volumes}
-    known_sizes = all(volume.kind is not VolumeKind.MOUNT for volume in pod.volumes)
-    remedy = "Raise `size` in svc.yml"
-    enforced = any(volume.has_own_file_system for volume in pod.all_volumes)
-    small = [too_small(each, sizes, remedy, enforced) for each in chosen.values() if known_sizes]
-    unchecked = "`restore-check` is NOT run for a new service, since it may need a server"
-    more = [*filter(None, small), *([unchecked] if spec.restore_check else ())]
+    warnings = _check_instance_count(pod, named, listing, together=True, force=None)
+    chosen = _backups_for_all(pod, spec, named, listing)
+
+    # The chosen backups may be older than the data's class. The latest classified backup shows it.
+    guardrails = Guardrails.of(service, policy)
+    class_evidence = [*chosen.values(), *last_class(listing)]
+    require_class(guardrails, source_service or service.name, class_evidence, classes or {})
+
+    choice = _checked_choice(pod, spec, named, chosen, listing, time, None, warnings, now)
+    warnings = [*choice.notes, *_check_sizes_of_new_service(pod, chosen.values())]
+    if spec.restore_check:
+        warnings.append("`restore-check` is NOT run for a new service, since it may need a server")
     if spec.knows_times and not time:
-        more.append(f"Without the time `{LATEST}`, a log archived after the backup is LEFT OUT")
-    return Beginning(choice.sources(made_by), (*choice.notes, *more))
+        warnings.append(f"Without the time `{LATEST}`, a log archived after the backup is LEFT OUT")
+    return Beginning(choice.sources(source_service), tuple(warnings))
 
 
-def _not_found(id_: str, service: str, found: Found) -> str:
-    """Return why the listing lacks the backup. Only a whole listing proves that there is none."""
-    latest = ", ".join(f"{e.id} ({e.instance}, {began(e)})" for e in found.backups[:NAMED])
-    if not found.unread:
-        known = f"The latest are {latest}" if latest else "None was found"
-        return f"svc.yml can restore no backup {id_} of {service}. {known}"
-    return ". ".join(
-        (
-            f"it is not known whether backup {id_} of {service} exists",
-            *(f"Repository {name} cannot be read: {why}" for name, why in found.unreadable.items()),
-            *([f"The latest that could be listed are {latest}"] if latest else ()),
-        )
+def _check_sizes_of_new_service(pod: PodSpec, backups: Iterable[Backup]) -> list[str]:
+    """Refuse backups that do not fit into the volumes of svc.yml, and warn if they may not fit."""
+    if any(volume.kind is VolumeKind.MOUNT for volume in pod.volumes):
+        return []  # a MOUNT volume gets an entire disk, whose size is not known yet
+    sizes = {volume.path: float(volume.size_mb) for volume in pod.all_volumes}
+    enforced = any(volume.has_own_file_system for volume in pod.all_volumes)
+    warnings = []
+    for backup in backups:
+        if warning := too_small(backup, sizes, "Raise `size` in svc.yml", enforced):
+            warnings.append(warning)
+    return warnings
+
+
+def _not_found_message(backup_id: str, service: str, listing: Found) -> str:
+    """Return the refusal of an unlisted id. Only a listing without gaps proves it wrong."""
+    latest = ", ".join(
+        f"{backup.id} ({backup.instance}, {began(backup)})"
+        for backup in listing.backups[:MAX_SUGGESTED_BACKUPS]
     )
+    if not listing.unread:
+        suggestion = f"The latest are {latest}" if latest else "None was found"
+        return f"svc.yml can restore no backup {backup_id} of {service}. {suggestion}"
+    sentences = [f"it is not known whether backup {backup_id} of {service} exists"]
+    for repository, reason in listing.unreadable.items():
+        sentences.append(f"Repository {repository} cannot be read: {reason}")
+    if latest:
+        sentences.append(f"The latest that could be listed are {latest}")
+    return ". ".join(sentences)
 
 
-def section_of(service: ServiceSpec, backup: Backup) -> tuple[PodSpec, BackupSpec]:
-    """Return the pod that the backup is of, and the section of `backups` that reads it."""
+def _section_of(service: ServiceSpec, backup: Backup) -> tuple[PodSpec, BackupSpec]:
+    """Return the backup's pod type, and the section of `backups` in svc.yml that restores it."""
     pod_type = type_of(backup.instance)
     sections = {spec.name: (pod, spec) for pod, spec in service.backups.values()}
     pod, spec = sections.get(backup.name, (None, None))
@@ -195,63 +236,76 @@ def section_of(service: ServiceSpec, backup: Backup) -> tuple[PodSpec, BackupSpe
     return pod, spec
 
 
-def _is_for_all(spec: BackupSpec, backup: Backup) -> bool:
-    return backup.manifest.for_all if backup.manifest else bool(spec.member)
+def _first_fills_others(pod: PodSpec, spec: BackupSpec, backup: Backup) -> bool:
+    """Return whether only the first instance gets the backup, and the others copy its data."""
+    return pod.min_serving_copies is not None and is_for_all_instances(spec, backup)
 
 
-def _fills_others(pod: PodSpec, spec: BackupSpec, backup: Backup) -> bool:
-    return pod.min_serving_copies is not None and _is_for_all(spec, backup)
+def _backups_for_all(
+    pod: PodSpec, spec: BackupSpec, named: Backup, listing: Found
+) -> dict[str, Backup]:
+    """Return the backups that restore the entire pod type, by the instance that gets each."""
+    is_single_instance = pod.count == 1 and is_for_all_instances(spec, named)
+    if _first_fills_others(pod, spec, named) or is_single_instance:
+        return {f"{pod.type}-0": named}
+    return backups_of_run(named, [f"{pod.type}-{index}" for index in range(pod.count)], listing)
 
 
-def _of_all(pod: PodSpec, spec: BackupSpec, first: Backup, found: Found) -> dict[str, Backup]:
-    if _fills_others(pod, spec, first) or (pod.count == 1 and _is_for_all(spec, first)):
-        return {f"{pod.type}-0": first}
-    return backups_of_run(first, [f"{pod.type}-{index}" for index in range(pod.count)], found)
-
-
-def _other_count(
-    pod: PodSpec, first: Backup, found: Found, together: bool, force: bool | None
+def _check_instance_count(
+    pod: PodSpec, named: Backup, listing: Found, together: bool, force: bool | None
 ) -> list[str]:
-    """Refuse a backup of another number of instances, or return the warning if it is forced.
+    """Refuse a backup that was made with another `count`, or return a warning if it is forced.
 
-    `force` is None where there is no such option.
+    `together` says that all instances are restored.
     """
-    spec = next(t.backup for t in pod.tasks if t.backup and t.backup.name == first.name)
-    names = [f"{pod.type}-{index}" for index in range(pod.count)]
-    if _is_for_all(spec, first):
-        if together or first.instance in names:
+    spec = next(task.backup for task in pod.tasks if task.backup and task.backup.name == named.name)
+    instance_exists = named.instance in [f"{pod.type}-{index}" for index in range(pod.count)]
+    if is_for_all_instances(spec, named):  # such a backup has all data, whatever the count was
+        if together or instance_exists:
             return []
         raise CannotRestore(
-            f"backup {first.id} belongs to {first.instance}, and svc.yml has no such instance."
+            f"backup {named.id} belongs to {named.instance}, and svc.yml has no such instance."
             f" Raise `count` of {pod.type}, then repeat the command"
         )
-    count = saved_count(first, found)
-    if count == pod.count or (count < pod.count and found.unread and not first.manifest):
+    old_count = saved_count(named, listing)
+    if old_count == pod.count:
         return []
-    others = ", ".join(f"{pod.type}-{index}" for index in range(*sorted((count, pod.count))))
-    text = f"backup {first.id} is one of a run of {count}, and svc.yml has {pod.count} instances"
-    if count > pod.count:
+    if old_count < pod.count and listing.unread and not named.manifest:
+        return []  # the old count is derived from the listing, whose gaps may hide instances
+
+    lower, higher = sorted((old_count, pod.count))
+    others = ", ".join(f"{pod.type}-{index}" for index in range(lower, higher))
+    text = (
+        f"backup {named.id} is one of a run of {old_count}, and svc.yml has {pod.count} instances"
+    )
+    if old_count > pod.count:
         text += f": the data of {others} is LEFT OUT"
     else:
         text += f": there is no backup of {others}, whose data was divided among fewer then"
-    may_force = first.instance in names and (count > pod.count or not together)
+    may_force = instance_exists and (old_count > pod.count or not together)
     if force and may_force:
         return [text[0].upper() + text[1:]]
-    text += f". Set `count` of {pod.type} to {count}"
+    text += f". Set `count` of {pod.type} to {old_count}"
     if force is None:
         raise CannotRestore(text)
     text += " first, or begin a new service of that size with the backup"
-    raise CannotRestore(text + (". To restore it all the same, add --force" if may_force else ""))
+    if may_force:
+        text += ". To restore it all the same, add --force"
+    raise CannotRestore(text)
 
 
-def _changing_count(first: Backup, chosen: Mapping[str, Backup], force: bool | None) -> list[str]:
-    """Refuse a run during which `count` changed, or return the warning. No `count` fits all its
-    backups, so a new service, which has no `force`, may begin with it."""
-    counts = sorted({each.manifest.count for each in chosen.values() if each.manifest})
+def _check_count_was_stable(
+    named: Backup, chosen: Mapping[str, Backup], force: bool | None
+) -> list[str]:
+    """Refuse a run during which `count` changed, or return a warning if it is forced.
+
+    A new service only gets the warning: it has no `--force`, and no `count` fits all the backups.
+    """
+    counts = sorted({backup.manifest.count for backup in chosen.values() if backup.manifest})
     if len(counts) < 2:
         return []
     text = (
-        f"run of backup {first.id} was made while `count` changed between {counts[0]} and"
+        f"run of backup {named.id} was made while `count` changed between {counts[0]} and"
         f" {counts[-1]}: data that was moved then may be LEFT OUT, and the instances may not agree"
         " on who is a member"
     )
@@ -260,80 +314,78 @@ def _changing_count(first: Backup, chosen: Mapping[str, Backup], force: bool | N
     raise CannotRestore(f"the {text}. Choose another run in `holdfast backup list`, or add --force")
 
 
-def _checked(
+def _checked_choice(
     pod: PodSpec,
     spec: BackupSpec,
-    first: Backup,
+    named: Backup,
     chosen: Mapping[str, Backup],
-    found: Found,
+    listing: Found,
     time: str,
     force: bool | None,
-    notes: Iterable[str],
+    earlier_warnings: Iterable[str],
     now: float,
 ) -> Choice:
-    """Return the choice if each backup can be restored; `force` as in `_other_count`."""
-    told = [*notes, *_changing_count(first, chosen, force)]
-    wanted = _parse_time(time) if time and time != LATEST else None
+    """Apply the rules to each chosen backup, and return the choice with all warnings."""
+    warnings = [*earlier_warnings, *_check_count_was_stable(named, chosen, force)]
+    wanted_time = parse_time(time) if time and time != LATEST else None
     for backup in chosen.values():
-        _refuse_unusable(backup)
-        told += _misplaced(backup, force) + _failed_test(backup, force)
-        if lines := backup.stored.failed_lines:
-            told.append(
-                f"Backup {backup.id} of {backup.instance} may LACK data: {', '.join(lines)} failed"
-                " when it was made"
-            )
-        if why := backup.stored.may_lack_writes:
-            told.append(f"Backup {backup.id} of {backup.instance} may LACK writes: {why}")
-        if killed := backup.stored.killed:
-            told.append(
-                f"Backup {backup.id} of {backup.instance} is as after a CRASH: {', '.join(killed)}"
-                " was killed or ended when it was made"
-            )
-        told += _missing_volumes(pod, backup, force) + _left_out(pod, backup)
-        command = _reader(spec, backup)
+        _require_usable(backup)
+        warnings += _check_directory(backup, force)
+        warnings += _check_last_test(backup, force)
+        warnings += _warnings_from_making(backup)
+        warnings += _check_volumes_exist(pod, backup, force)
+        warnings += _warnings_of_unsaved_paths(pod, backup)
+        command = _restore_command_for(spec, backup)
         if time:
-            _refuse_time(spec, command, backup, wanted, found, now)
-        if backup.run != first.run:
-            told.append(
+            require_reachable_time(spec, command, backup, wanted_time, listing, now)
+        if backup.run != named.run:
+            warnings.append(
                 f"{backup.instance} has no backup of that run, and gets the OLDER {backup.id} of"
                 f" {began(backup)}"
             )
-    if first.manifest is None:
-        told.append(
-            f"Backup {first.id} has no manifest, so it is not known whether svc.yml had the same"
+    if named.manifest is None:
+        warnings.append(
+            f"Backup {named.id} has no manifest, so it is not known whether svc.yml had the same"
             " `command` and `restore` then"
         )
-    moment = wanted.isoformat() if wanted else time
-    return Choice(pod, spec, chosen, _fills_others(pod, spec, first), moment, tuple(told))
+    normalized_time = wanted_time.isoformat() if wanted_time else time
+    for_all = _first_fills_others(pod, spec, named)
+    return Choice(pod, spec, chosen, for_all, normalized_time, tuple(warnings))
 
 
-def _refuse_unusable(backup: Backup) -> None:
+def _require_usable(backup: Backup) -> None:
+    """Refuse a backup that is unsupported, incomplete or damaged. `--force` does not help."""
     if backup.unsupported:
         raise CannotRestore(backup.unsupported)
-    what = f"backup {backup.id} of {backup.instance}"
-    another = "Choose another one from `holdfast backup list`"
+    subject = f"backup {backup.id} of {backup.instance}"
+    advice = "Choose another one from `holdfast backup list`"
     if not backup.stored.complete:
-        raise CannotRestore(f"{what} is incomplete: it is being made, or broke off. {another}")
+        raise CannotRestore(f"{subject} is incomplete: it is being made, or broke off. {advice}")
     if backup.stored.damaged:
         raise CannotRestore(
-            f"{what} is damaged: the repository has lost parts of it. {another}, or bring its files"
-            f" back and type `holdfast backup verify {backup.id}`"
+            f"{subject} is damaged: the repository has lost parts of it. {advice}, or bring its"
+            f" files back and type `holdfast backup verify {backup.id}`"
         )
 
 
-def _misplaced(backup: Backup, force: bool | None) -> list[str]:
-    made = backup.manifest
-    if made is None or (maker := f"{made.pod}-{made.index}") == backup.instance:
+def _check_directory(backup: Backup, force: bool | None) -> list[str]:
+    """Refuse a backup that is in another instance's directory, or warn if it is forced."""
+    manifest = backup.manifest
+    if manifest is None:
+        return []
+    maker = f"{manifest.pod}-{manifest.index}"
+    if maker == backup.instance:
         return []
     text = f"{backup.id} is in the folder of {backup.instance}, but has the data of {maker}"
     if force:
         return [f"Backup {text}"]
-    otherwise = "" if force is None else ", or add --force"
-    raise CannotRestore(f"backup {text}. Put each folder in its place{otherwise}")
+    force_hint = "" if force is None else ", or add --force"
+    raise CannotRestore(f"backup {text}. Put each folder in its place{force_hint}")
 
 
-def _failed_test(backup: Backup, force: bool | None) -> list[str]:
-    if backup.verified is not False:
+def _check_last_test(backup: Backup, force: bool | None) -> list[str]:
+    """Refuse a backup whose last test restore failed. Only warn if forced, or for a new service."""
+    if backup.verified is not False:  # None means that it was never tested
         return []
     text = f"{backup.id} of {backup.instance} has FAILED its last test restore"
     if force is not False:
@@ -344,96 +396,74 @@ def _failed_test(backup: Backup, force: bool | None) -> list[str]:
     )
 
 
-def _missing_volumes(pod: PodSpec, backup: Backup, force: bool | None) -> list[str]:
-    made = backup.manifest
-    has = pod.volume_paths
-    missing = [each.path for each in made.volumes if each.path not in has] if made else []
-    if made is None or not missing:
+def _warnings_from_making(backup: Backup) -> list[str]:
+    """Return warnings about problems that occurred while the backup was made."""
+    warnings = []
+    if failed_lines := backup.stored.failed_lines:
+        warnings.append(
+            f"Backup {backup.id} of {backup.instance} may LACK data: {', '.join(failed_lines)}"
+            " failed when it was made"
+        )
+    if reason := backup.stored.may_lack_writes:
+        warnings.append(f"Backup {backup.id} of {backup.instance} may LACK writes: {reason}")
+    if killed := backup.stored.killed:
+        warnings.append(
+            f"Backup {backup.id} of {backup.instance} is as after a CRASH: {', '.join(killed)}"
+            " was killed or ended when it was made"
+        )
+    return warnings
+
+
+def _check_volumes_exist(pod: PodSpec, backup: Backup, force: bool | None) -> list[str]:
+    """Refuse a backup that was made with a volume that svc.yml lacks, or warn if it is forced."""
+    manifest = backup.manifest
+    if manifest is None:
+        return []
+    current_paths = pod.volume_paths
+    missing = [volume.path for volume in manifest.volumes if volume.path not in current_paths]
+    if not missing:
         return []
     text = f"{backup.id} was made with the volume {', '.join(missing)}, which svc.yml does not have"
-    may_force = force is not None and made.method != FILES
+    # An archive of the volumes' files needs each volume. A `restore` command may do without one.
+    may_force = force is not None and manifest.method != FILES
     if force and may_force:
         return [f"Backup {text}"]
-    otherwise = ". If `restore` writes nothing there, add --force" if may_force else ""
-    raise CannotRestore(f"backup {text}. Add it to the pod {pod.type}{otherwise}")
+    force_hint = ". If `restore` writes nothing there, add --force" if may_force else ""
+    raise CannotRestore(f"backup {text}. Add it to the pod {pod.type}{force_hint}")
 
 
-def _left_out(pod: PodSpec, backup: Backup) -> list[str]:
-    """Name the places of the pod's data that the backup does not have."""
-    if (made := backup.manifest) is None:
+def _warnings_of_unsaved_paths(pod: PodSpec, backup: Backup) -> list[str]:
+    """Return warnings about the pod's volumes, links and mounts whose data the backup lacks."""
+    manifest = backup.manifest
+    if manifest is None:
         return []
-    told, saved = [], {each.path for each in made.volumes}
-    if added := [path for path in pod.volume_paths if path not in saved]:
-        result = "It starts EMPTY" if made.unpacks else "It has only what `restore` writes there"
-        told.append(f"Backup {backup.id} was made without the volume {', '.join(added)}. {result}")
-    if made.links_out:
-        links = ", ".join(made.links_out)
-        told.append(f"Backup {backup.id} does not have what is behind the links {links}")
-    if made.method == FILES and (others := writable_mounts(pod)):
-        told.append(f"Backup {backup.id} does not have {', '.join(others)}, which is NOT restored")
-    return told
+    warnings = []
+    saved_paths = {volume.path for volume in manifest.volumes}
+    if added_paths := [path for path in pod.volume_paths if path not in saved_paths]:
+        effect = (
+            "It starts EMPTY" if manifest.unpacks else "It has only what `restore` writes there"
+        )
+        warnings.append(
+            f"Backup {backup.id} was made without the volume {', '.join(added_paths)}. {effect}"
+        )
+    if manifest.links_out:
+        links = ", ".join(manifest.links_out)
+        warnings.append(f"Backup {backup.id} does not have what is behind the links {links}")
+    mounts = writable_mounts(pod) if manifest.method == FILES else ()
+    if mounts:
+        warnings.append(
+            f"Backup {backup.id} does not have {', '.join(mounts)}, which is NOT restored"
+        )
+    return warnings
 
 
-def _reader(spec: BackupSpec, backup: Backup) -> str:
-    """Return the command that will read the backup; "" if it is unpacked."""
-    restore = "" if spec.restore == UNPACK else spec.restore
+def _restore_command_for(spec: BackupSpec, backup: Backup) -> str:
+    """Return the shell command that will read the backup, or "" if the backup is only unpacked.
+
+    Raise CannotRestore if the section of svc.yml cannot read the backup.
+    """
+    command = "" if spec.restore == UNPACK else spec.restore
     try:
-        return restore_command(backup.stored, restore, spec.snapshot is SnapshotMode.COMMAND)
+        return restore_command(backup.stored, command, spec.snapshot is SnapshotMode.COMMAND)
     except Failed as error:
         raise CannotRestore(str(error)) from None
-
-
-def _parse_time(given: str) -> datetime:
-    try:
-        found = datetime.fromisoformat(given)
-        return (found if found.tzinfo else found.replace(tzinfo=UTC)).astimezone(UTC)
-    except (ValueError, OverflowError):
-        text = f"expected a time such as 2026-11-24T07:30:00Z, or `{LATEST}`, found {given[:40]!r}"
-        raise CannotRestore(text) from None
-
-
-def _ended(backup: Backup) -> float:
-    """Without a manifest only the beginning is known."""
-    return backup.manifest.ended if backup.manifest else backup.at
-
-
-def ended_at(backup: Backup) -> str:
-    """Return the earliest time that the backup leads to, rounded up."""
-    return datetime.fromtimestamp(_ended(backup) + 0.000999, UTC).isoformat(timespec="milliseconds")
-
-
-def _refuse_time(
-    spec: BackupSpec,
-    command: str,
-    backup: Backup,
-    wanted: datetime | None,
-    found: Found,
-    now: float,
-) -> None:
-    if not command or not spec.knows_times:
-        reader = f"`restore` of backups.{spec.name} does not use ${RESTORE_TIME}"
-        raise CannotRestore(
-            f"{reader if command else f'backup {backup.id} is only unpacked'}, so it only returns"
-            f" to the time of a backup. Without a time, {backup.id} restores the data of"
-            f" {ended_at(backup)}"
-        )
-    if wanted is None:  # the latest time
-        return
-    at = wanted.timestamp()
-    if at > now:
-        raise CannotRestore(f"{wanted.isoformat()} is in the future")
-    if at >= _ended(backup):
-        return
-    for_all = _is_for_all(spec, backup)
-    earlier = (
-        each
-        for each in found.backups
-        if (each.name == backup.name if for_all else each.is_like(backup))
-        if installation_of(each) == installation_of(backup)
-        if each.stored.good and _ended(each) <= at
-    )
-    use = next((f"Use backup {each.id}" for each in earlier), "There is no earlier backup")
-    raise CannotRestore(
-        f"backup {backup.id} of {backup.instance} was made after {wanted.isoformat()}, and only"
-        f" leads to times from {ended_at(backup)} on. {use}"
-    )

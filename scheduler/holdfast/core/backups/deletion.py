@@ -1,7 +1,8 @@
-"""Decides whether an operator may delete a backup, and tells which ones are being deleted.
+"""Decides whether an operator may delete a backup, and finds the backups that are being deleted.
 
-The journal says which. It is stored before the API deletes, so the next leader knows it, too: the
-deletion of a former one may still be under way.
+The core only approves `holdfast backup delete`. The API deletes the files, after the approval is
+stored in the *journal*, the stored list of operators' commands. So the next leading scheduler also
+knows of a deletion, which may still be under way. It refuses to restore or test such a backup.
 """
 
 from collections.abc import Iterable
@@ -14,110 +15,137 @@ from holdfast.core.records.backups_in_use import needed_backups
 from holdfast.core.records.catalog import Backup, Found
 from holdfast.core.records.journal import STORED_STATUS, Entry
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import BackupSource
 from holdfast.service.model import backup_task
 
 DELETING_SECONDS = 900.0
-"""So long after its deletion began, a listing may still have a backup."""
+"""A listing of the repository may still show a backup this long after its deletion began."""
 
 
 def delete_backup(ledger: Ledger, command: DeleteBackup) -> str:
-    """Return the text for the journal; the API deletes the backup after that is stored. If that
-    fails, it gives the command again with the `failure`. Raises CommandRefused."""
+    """Approve the deletion and return the text for the journal, or raise CommandRefused.
+
+    If the API then fails to delete the backup, it sends the command again with a `failure`. That
+    command is refused, which puts the failure into the journal.
+    """
     if command.failure:
         raise Conflict(command.failure)
-    found = command.found
-    backup = found.with_id(command.target)
+    listing = command.found
+    backup = listing.with_id(command.target)
     if backup is None:
-        raise NotFound(not_listed(found, command.target))
-    if reader := restored_into(ledger, backup.id):
-        raise Conflict(being_restored(backup.id, reader))
-    if not backup.stored.complete and _is_backing_up(ledger, backup):
+        raise NotFound(not_listed(listing, command.target))
+    if instance := restored_into(ledger, backup.id):
+        raise Conflict(being_restored(backup.id, instance))
+    if not backup.stored.complete and _is_backup_task_running(ledger, backup):
         raise Conflict(
             f"{backup.instance} is making a backup, which may be {backup.id}. Nothing was deleted."
             " Repeat the command when it has ended"
         )
-    if command.last != backup.instance and _is_only_copy(backup, found):
-        raise Conflict(_needs_confirmation(backup, found))
-    known = ledger.results.get((backup_task(backup.name), backup.instance))
-    if known and known.good and known.good.run == backup.run:  # so that nobody misses it
-        ledger.put_results(replace(known, good=replace(known.good, backup_id="")))
+    is_confirmed = command.last == backup.instance
+    if not is_confirmed and _is_only_copy(backup, listing):
+        raise Conflict(_confirmation_request(backup, listing))
+    results = ledger.results.get((backup_task(backup.name), backup.instance))
+    if results and results.good and results.good.run == backup.run:
+        # Forget the id of the last good backup, or the backup would be reported as lost.
+        ledger.put_results(replace(results, good=replace(results.good, backup_id="")))
     return f"Backup {backup.id} of {backup.instance} is being deleted from {backup.repository}"
 
 
-def being_deleted(ledger: Ledger, ids: Iterable[str], now: float) -> str:
-    """Return why one of these backups cannot be used; "" if all can. The journal has the id of a
-    command, but not its repository: so a copy with that id counts, too."""
-    for id_ in ids:
-        for entry in reversed(_deletions(ledger, id_)):
-            if abs(now - entry.at) < DELETING_SECONDS:  # clocks may differ
+def being_deleted(ledger: Ledger, backup_ids: Iterable[str], now: float) -> str | None:
+    """Return a refusal if one of the backups is being deleted; otherwise None.
+
+    The journal has a backup's id, but not its repository. So a copy with the same id in another
+    repository is refused, too.
+    """
+    for backup_id in backup_ids:
+        for entry in reversed(_deletions(ledger, backup_id)):
+            if abs(now - entry.at) < DELETING_SECONDS:  # the schedulers' clocks may differ
                 minutes = ceil((entry.at + DELETING_SECONDS - now) / 60)
                 return (
-                    f"backup {id_} is being deleted. Choose another one from `holdfast backup"
+                    f"backup {backup_id} is being deleted. Choose another one from `holdfast backup"
                     f" list`. If that still has it in {minutes} min, the deletion broke off, and"
                     " you can use it"
                 )
+    return None
+
+
+def _deletions(ledger: Ledger, backup_id: str) -> list[Entry]:
+    """Return the journal's approved deletions of the backup that have not failed, oldest first."""
+    # The journal has each command as a line of text. Build the texts to compare with.
+    deletion_prefix = " ".join(DeleteBackup(backup_id).subject()).split()
+    failure_text = " ".join(DeleteBackup(backup_id, failure="any").words())
+    approved: list[Entry] = []
+    for entry in ledger.journal.entries:
+        if entry.what == failure_text:
+            # Drop only the latest. It may have failed because an earlier deletion holds the lock.
+            del approved[-1:]
+            continue
+        is_deletion = entry.what.split()[: len(deletion_prefix)] == deletion_prefix
+        if is_deletion and entry.status == STORED_STATUS[Outcome.DONE]:
+            approved.append(entry)
+    return approved
+
+
+def not_listed(listing: Found, backup_id: str) -> str:
+    """Return the error message for an id that the listing of the repositories lacks."""
+    if not listing.unread:
+        return f"There is no backup {backup_id}. `holdfast backup list` shows all."
+    gaps = " ".join(f"Repository {name}: {why}." for name, why in listing.unreadable.items())
+    return f"Backup {backup_id} was not found, but not all backups could be listed. {gaps}"
+
+
+def restored_into(ledger: Ledger, backup_id: str) -> str:
+    """Return an instance whose restore, or check before a restore, needs the backup; else ""."""
+    uses: list[tuple[str, BackupSource | None]] = [
+        *ledger.index.restoring.items(),
+        *needed_backups(ledger),
+    ]
+    for name, turns in ledger.turns.items():  # the planned launches, which include the checks
+        uses.extend((name, turn.source) for turn in turns.values())
+    for name, source in uses:
+        if source and source.snapshot == backup_id:
+            return name
     return ""
 
 
-def _deletions(ledger: Ledger, id_: str) -> list[Entry]:
-    """Return the accepted commands to delete the backup that have not failed, the oldest first."""
-    subject = " ".join(DeleteBackup(id_).subject()).split()
-    failure = " ".join(DeleteBackup(id_, failure="any").words())
-    accepted: list[Entry] = []
-    for entry in ledger.journal.entries:
-        if entry.what == failure:
-            del accepted[-1:]  # an earlier one may be what holds the lock
-        elif entry.what.split()[: len(subject)] == subject:
-            accepted += [entry] if entry.status == STORED_STATUS[Outcome.DONE] else []
-    return accepted
-
-
-def not_listed(found: Found, id_: str) -> str:
-    """Return the answer to an id that the listing lacks."""
-    if not found.unread:
-        return f"There is no backup {id_}. `holdfast backup list` shows all."
-    unread = " ".join(f"Repository {name}: {why}." for name, why in found.unreadable.items())
-    return f"Backup {id_} was not found, but not all backups could be listed. {unread}"
-
-
-def restored_into(ledger: Ledger, id_: str) -> str:
-    """Return an instance whose restore needs the backup; "" if none does."""
-    checked = ((name, turn.source) for name, its in ledger.turns.items() for turn in its.values())
-    sources = (*ledger.index.restoring.items(), *needed_backups(ledger), *checked)
-    return next((name for name, source in sources if source and source.snapshot == id_), "")
-
-
-def being_restored(id_: str, instance: str) -> str:
+def being_restored(backup_id: str, instance: str) -> str:
+    """Return the refusal to delete a backup from which the instance is being restored."""
     return (
-        f"{instance} is being restored from backup {id_}. Nothing was deleted. Repeat the command"
-        " when the restore has ended"
+        f"{instance} is being restored from backup {backup_id}. Nothing was deleted. Repeat the"
+        " command when the restore has ended"
     )
 
 
-def _is_backing_up(ledger: Ledger, backup: Backup) -> bool:
+def _is_backup_task_running(ledger: Ledger, backup: Backup) -> bool:
+    """Return whether the task that makes such backups may be running in the backup's instance."""
     pod = ledger.pods.get(backup.instance)
     task = pod.task(backup_task(backup.name)) if pod is not None else None
     return task is not None and not task.dead
 
 
-def _is_only_copy(backup: Backup, found: Found) -> bool:
-    """Return whether no other good backup has its data. An earlier one of the same volumes counts,
-    too. What this release cannot read may be good for another one."""
+def _is_only_copy(backup: Backup, listing: Found) -> bool:
+    """Return whether no other good backup, earlier or later, has the data of the same volumes."""
+    # The listing only checks for LATER backups with the same data. So pretend that this backup is
+    # the oldest. Also pretend that it is supported, since another release may be able to read it.
     manifest = backup.manifest._replace(run=-1) if backup.manifest else None
     stored = backup.stored._replace(at=float("-inf"), manifest=manifest, unsupported="")
     as_oldest = replace(backup, stored=stored)
-    backups = tuple(as_oldest if each == backup else each for each in found.backups)
+    backups = tuple(as_oldest if listed == backup else listed for listed in listing.backups)
     return backup.id in Found(backups).last_of_their_data()
 
 
-def _needs_confirmation(backup: Backup, found: Found) -> str:
-    id_, instance = backup.id, backup.instance
-    text = f"{id_} is the last good backup of {instance}"
-    if any(each.is_like(backup) and each.stored.good and each != backup for each in found.backups):
+def _confirmation_request(backup: Backup, listing: Found) -> str:
+    """Return the refusal to delete the only copy of some data, with the way to confirm it."""
+    instance = backup.instance
+    text = f"{backup.id} is the last good backup of {instance}"
+    has_other_good_backup = any(
+        other.is_like(backup) and other.stored.good and other != backup for other in listing.backups
+    )
+    if has_other_good_backup:
         text += " that is known to have its data of that time"
-    if found.unread:
-        text += f", as far as {', '.join(found.unreadable)} can be read"
+    if listing.unread:
+        text += f", as far as {', '.join(listing.unreadable)} can be read"
     return (
         f"{text}. Nothing was deleted. To delete it all the same, type `holdfast backup delete"
-        f" {id_} --confirm {instance}` (over HTTP: ?last={instance})."
+        f" {backup.id} --confirm {instance}` (over HTTP: ?last={instance})."
     )

@@ -1,6 +1,11 @@
-"""Holds the records of the last good backups against what the repositories have.
+"""Compares the records of the last good backups with the backups that the repositories have.
 
-An operator may delete a backup, and a storage may lose one. Then the newest that is left counts.
+An operator may delete a backup, and a storage may lose one. The records then name a backup that no
+longer exists, and the service would seem better protected than it is. In that case the newest
+remaining backup counts instead.
+
+The periodic check of the repositories calls `search_recorded_backups` outside the core. The core
+gets the results in an event, and stores them with `store_search_results`.
 """
 
 from collections.abc import Iterator, Mapping
@@ -15,51 +20,81 @@ from holdfast.service.model import ServiceSpec
 
 
 def seen_in(
-    found: Found, service: ServiceSpec, records: Mapping[str, BackupRecord], results: AllResults
+    listing: Found, service: ServiceSpec, records: Mapping[str, BackupRecord], results: AllResults
 ) -> Iterator[tuple[BackupOf, Seen]]:
-    """Yield what a listing proves. `records` and `results` must be older than it."""
-    unread = {
-        (each.repository, each.instance)
-        for each in found.unread
-        if each.trouble is not Trouble.NO_SUCH_BACKUP
+    """Yield, for each plan and instance, what the listing proves about the last recorded backup.
+
+    Yield nothing where the listing proves nothing. `records` (by plan) and `results` must have been
+    read before the listing was made, or a new backup would seem lost.
+    """
+    # Pairs of repository and instance. The instance "" stands for the entire repository.
+    unreadable = {
+        (gap.repository, gap.instance)
+        for gap in listing.unread
+        if gap.trouble is not Trouble.NO_SUCH_BACKUP
     }
-    for plan, (_, backup) in service.backups.items():
-        whole: dict[str, list[Backup]] = {}
-        for each in found.backups:
-            if each.name == backup.name and not each.stored.damaged:
-                whole.setdefault(each.instance, []).append(each)
-        if plan not in records or (backup.member and _is_ahead(plan, whole, results)):
+    for plan, (_, spec) in service.backups.items():
+        intact = _intact_backups_by_instance(listing, spec.name)
+        if plan not in records:
             continue
-        for name, made in records[plan].made.items():
-            known, own = results.get((plan, name)), whole.get(name, ())
-            run = known.good.run if known and known.good else None
-            # The run counts, too, since the clocks may differ.
-            having = {each.repository for each in own if each.run == run or each.at >= made}
-            if having:
-                yield BackupOf(plan, name), Seen(made, made, backup.repository not in having)
-            elif not unread & {(backup.repository, ""), (backup.repository, name)}:
-                yield BackupOf(plan, name), Seen(made, max((each.at for each in own), default=0.0))
+        if spec.member and _has_backup_of_running_try(plan, intact, results):
+            # With `member`, one instance backs up for all. Its `keep` may already have removed the
+            # recorded backups of the others, while its own backup is not recorded yet.
+            continue
+        for name, recorded_at in records[plan].made.items():
+            instance_results = results.get((plan, name))
+            last_good = instance_results.good if instance_results else None
+            recorded_run = last_good.run if last_good else None
+            backups = intact.get(name, ())
+            # The number of the run counts besides the time, since the clocks may differ.
+            repositories = {
+                backup.repository
+                for backup in backups
+                if backup.run == recorded_run or backup.at >= recorded_at
+            }
+            if repositories:
+                is_only_elsewhere = spec.repository not in repositories
+                yield BackupOf(plan, name), Seen(recorded_at, recorded_at, is_only_elsewhere)
+            elif unreadable.isdisjoint({(spec.repository, ""), (spec.repository, name)}):
+                newest_at = max((backup.at for backup in backups), default=0.0)
+                yield BackupOf(plan, name), Seen(recorded_at, newest_at)
 
 
-def _is_ahead(plan: str, whole: Mapping[str, list[Backup]], results: AllResults) -> bool:
-    """Return whether a task has stored a backup and not ended. Its `keep` may have removed the
-    others."""
-    for name, own in whole.items():
-        running = known.running if (known := results.get((plan, name))) else None
-        if running is not None and any(each.run == running.run for each in own):
+def _intact_backups_by_instance(listing: Found, section: str) -> dict[str, list[Backup]]:
+    """Return the undamaged backups that a section of `backups` in svc.yml has made."""
+    by_instance: dict[str, list[Backup]] = {}
+    for backup in listing.backups:
+        if backup.name == section and not backup.stored.damaged:
+            by_instance.setdefault(backup.instance, []).append(backup)
+    return by_instance
+
+
+def _has_backup_of_running_try(
+    plan: str, backups_by_instance: Mapping[str, list[Backup]], results: AllResults
+) -> bool:
+    """Return whether a task has stored one of these backups, and has not ended yet."""
+    for name, backups in backups_by_instance.items():
+        instance_results = results.get((plan, name))
+        running_try = instance_results.running if instance_results else None
+        if running_try is not None and any(backup.run == running_try.run for backup in backups):
             return True
     return False
 
 
-def note_seen(ledger: Ledger, seen: Mapping[BackupOf, Seen]) -> None:
-    """Store it, except for instances that have made another backup since."""
-    ledger.observed.elsewhere = {of: its.made for of, its in seen.items() if its.elsewhere}
+def note_seen(ledger: Ledger, searches: Mapping[BackupOf, Seen]) -> None:
+    """Store the results of `search_recorded_backups` in the service's records."""
+    ledger.observed.elsewhere = {
+        subject: search.made for subject, search in searches.items() if search.elsewhere
+    }
     for plan, record in list(ledger.backups.items()):
-        left = dict(record.left)
-        for name, made in record.made.items():
-            if (its := seen.get(BackupOf(plan, name))) is not None and its.made == made:
-                left.pop(name, None)
-                if its.newest != made:
-                    left[name] = its.newest
-        if left != record.left:
-            ledger.put_backup(replace(record, left=left))
+        # For each instance whose last backup is gone: when its newest remaining backup began.
+        newest_remaining = dict(record.left)
+        for name, recorded_at in record.made.items():
+            search = searches.get(BackupOf(plan, name))
+            if search is None or search.made != recorded_at:
+                continue  # no result, or the instance has made another backup since the search
+            newest_remaining.pop(name, None)
+            if search.newest != recorded_at:
+                newest_remaining[name] = search.newest
+        if newest_remaining != record.left:
+            ledger.put_backup(replace(record, left=newest_remaining))

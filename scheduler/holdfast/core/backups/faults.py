@@ -1,4 +1,13 @@
-"""Finds backups that nobody should rely on: they are overdue, or could not be restored on trial."""
+"""Finds the backups on which operators should not rely.
+
+A backup is unreliable if it is overdue, if its last test restore has failed or is overdue, or if
+its repository cannot be used. `BackupSchedule` collects these *findings*, and operators see them in
+the service's status.
+
+A `BackupRecord` has the times of the last good backups and the last test restores (`trials`) for
+one section of `backups` in svc.yml. If the section has `member`, one instance backs up for all.
+The *owner* of a backup is then the pod type, such as `db`. Otherwise each instance is an owner.
+"""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
@@ -9,52 +18,67 @@ from holdfast.service.model import BackupSpec, ServiceSpec, trial_plan
 from holdfast.service.schedule import late_time, next_time
 
 GRACE_SECONDS = 3600.0
-"""Test restores wait for their turn, so none is late sooner."""
+"""No test restore counts as late sooner than this, since it may have to wait for other work."""
 
 
 def backup_faults(
     service: ServiceSpec, records: Mapping[str, BackupRecord], now: float
 ) -> Iterator[Finding]:
-    """Yield the backups that nobody should rely on, with the reason."""
+    """Yield the late or lost backups, and the failed or late tests. `records` are by plan."""
     for plan, record in records.items():
-        if plan not in service.backups:
+        if plan in service.backups:
+            yield from _late_or_lost_backups(service, record, now)
+            yield from _failed_tests(service, record, now)
+            yield from _late_tests(service, record, now)
+
+
+def _late_or_lost_backups(
+    service: ServiceSpec, record: BackupRecord, now: float
+) -> Iterator[Finding]:
+    plan = record.plan
+    _, backup = service.backups[plan]
+    last_backups = list(_last_backup_times(service, record))
+    # Evaluating the schedule for each owner is costly. If the oldest backup is not late, none is.
+    oldest = min((made_at or record.since for _, made_at in last_backups), default=now)
+    first_late_at = _late_at(backup, oldest)
+    if first_late_at is None or now <= first_late_at:
+        # Only lost backups remain to be found.
+        last_backups = [
+            (owner, made_at) for owner, made_at in last_backups if not made_at and record.made
+        ]
+    for owner, made_at in last_backups:
+        once_had_backup = bool(record.made) if backup.member else owner in record.made
+        if not made_at and once_had_backup:
+            command = f"holdfast backup now {backup.name}"
+            text = (
+                f"{plan} of {owner} has NO backup left: all were deleted, lost or damaged. Type"
+                f" `{command}`"
+            )
+            yield Finding(FindingKind.LATE, BackupOf(plan, owner), now, text, command)
             continue
-        backup = service.backups[plan][1]
-        made = list(_last(service, record))
-        oldest = min((last or record.since for _, last in made), default=now)
-        first_due = _due(backup, oldest)
-        if first_due is None or now <= first_due:  # then none is late
-            made = [(whose, last) for whose, last in made if not last and record.made]
-        for whose, last in made:
-            if not last and (record.made if backup.member else whose in record.made):
-                command = f"holdfast backup now {backup.name}"
-                text = (
-                    f"{plan} of {whose} has NO backup left: all were deleted, lost or damaged. Type"
-                    f" `{command}`"
-                )
-                yield Finding(FindingKind.LATE, BackupOf(plan, whose), now, text, command)
-            elif (due := _due(backup, last or record.since)) is not None and due < now:
-                text = _words(plan, whose, last, record.since, now)
-                text = f"{text}. `holdfast plan show {plan}` tells why"
-                yield Finding(FindingKind.LATE, BackupOf(plan, whose), due, text)
-        for name, trial in _trials(service, record):
-            if trial.fault is not None:
-                text = (
-                    f"{name} could not restore the last backup {backup.name} on trial,"
-                    f" {duration(now - trial.at)} ago: {str(trial.fault).rstrip('.')}."
-                    f" {_if_damaged(backup)}"
-                )
-                yield Finding(
-                    FindingKind.TRIAL_FAILED,
-                    BackupOf(trial_plan(backup.name), name),
-                    trial.at,
-                    text,
-                )
-        yield from _untested(service, record, now)
+        late_at = _late_at(backup, made_at or record.since)
+        if late_at is not None and late_at < now:
+            text = _late_message(record, owner, made_at, now)
+            text = f"{text}. `holdfast plan show {plan}` tells why"
+            yield Finding(FindingKind.LATE, BackupOf(plan, owner), late_at, text)
 
 
-def _if_damaged(backup: BackupSpec) -> str:
-    """Return the cause of a failed test restore that its output seldom names, and the way out."""
+def _failed_tests(service: ServiceSpec, record: BackupRecord, now: float) -> Iterator[Finding]:
+    _, backup = service.backups[record.plan]
+    for name, test in _relevant_tests(backup, record):
+        if test.fault is None:
+            continue
+        text = (
+            f"{name} could not restore the last backup {backup.name} on trial,"
+            f" {duration(now - test.at)} ago: {str(test.fault).rstrip('.')}."
+            f" {_damaged_data_advice(backup)}"
+        )
+        subject = BackupOf(trial_plan(backup.name), name)
+        yield Finding(FindingKind.TRIAL_FAILED, subject, test.at, text)
+
+
+def _damaged_data_advice(backup: BackupSpec) -> str:
+    """Return advice on a cause of failed test restores that their output seldom names."""
     cause = "The data of the instance that made the backup may be damaged"
     if not backup.member:
         return f"{cause}. Keep its volume, and check it with the tools of its server"
@@ -64,45 +88,56 @@ def _if_damaged(backup: BackupSpec) -> str:
     )
 
 
-def _untested(service: ServiceSpec, record: BackupRecord, now: float) -> Iterator[Finding]:
-    """Yield the backups of which two test restores in a row were missed."""
+def _late_tests(service: ServiceSpec, record: BackupRecord, now: float) -> Iterator[Finding]:
+    """Yield the backups of which two scheduled test restores in a row were missed."""
     _, backup = service.backups[record.plan]
     plan = trial_plan(backup.name)
-    scheduled = next_time(backup.schedule, record.since) if backup.schedule else None
-    for whose, made in _last(service, record) if backup.verify_every else ():
-        trials = record.trials.values() if backup.member else [record.trials.get(whose)]
-        last = max((trial.at for trial in trials if trial is not None), default=0.0)
-        first_due = made if scheduled is None else scheduled
-        due = (last or max(record.since, first_due)) + max(2 * backup.verify_every, GRACE_SECONDS)
-        if made and due < now:
-            when = f"the last one began {duration(now - last)} ago" if last else "there is none"
-            text = f"the test restore {plan} of {whose} is late: {when}"
-            yield Finding(FindingKind.TRIAL_LATE, BackupOf(plan, whose), due, text)
+    first_scheduled_at = next_time(backup.schedule, record.since) if backup.schedule else None
+    if not backup.verify_every:
+        return
+    allowed_seconds = max(2 * backup.verify_every, GRACE_SECONDS)
+    for owner, made_at in _last_backup_times(service, record):
+        tests = record.trials.values() if backup.member else [record.trials.get(owner)]
+        tested_at = max((test.at for test in tests if test is not None), default=0.0)
+        # Before the first test, the time counts from when there should be a backup to test.
+        testable_at = made_at if first_scheduled_at is None else first_scheduled_at
+        counted_from = tested_at or max(record.since, testable_at)
+        late_at = counted_from + allowed_seconds
+        if not made_at or now <= late_at:
+            continue
+        detail = "there is none"
+        if tested_at:
+            detail = f"the last one began {duration(now - tested_at)} ago"
+        text = f"the test restore {plan} of {owner} is late: {detail}"
+        yield Finding(FindingKind.TRIAL_LATE, BackupOf(plan, owner), late_at, text)
 
 
 def without_repository(
     service: ServiceSpec, repositories: Mapping[str, Collection[str] | None]
 ) -> dict[BackupOf, str]:
-    """Return the backups of which none can be made, with the reason."""
-    return {
-        BackupOf(plan, pod.type): f"{plan} of {pod.type} cannot be made: {why}"
-        for plan, (pod, backup) in service.backups.items()
-        if (why := repository_fault(backup.repository, service.name, repositories))
-    }
+    """Return a message for each backup whose repository the service cannot use."""
+    messages = {}
+    for plan, (pod, backup) in service.backups.items():
+        if reason := repository_fault(backup.repository, service.name, repositories):
+            messages[BackupOf(plan, pod.type)] = f"{plan} of {pod.type} cannot be made: {reason}"
+    return messages
 
 
 def repository_fault(
     name: str, service: str, repositories: Mapping[str, Collection[str] | None]
 ) -> str:
-    """Return why the service cannot use the repository of that name; "" if it can."""
+    """Return why the service cannot use the repository of that name, or "" if it can.
+
+    `repositories` has the services that may use each repository, or None for all services.
+    """
     if name not in repositories:
-        known = ", ".join(repositories) or "none"
+        existing_names = ", ".join(repositories) or "none"
         return (
             f"the scheduler has no repository {name!r}; in the file of its --backup-repositories"
-            f" there are: {known}"
+            f" there are: {existing_names}"
         )
-    allowed = repositories[name]
-    if allowed is None or service.strip("/") in allowed:
+    allowed_services = repositories[name]
+    if allowed_services is None or service.strip("/") in allowed_services:
         return ""
     return (
         f"the repository {name!r} is not for {service}. Add {service.strip('/')} to its `services`"
@@ -110,37 +145,42 @@ def repository_fault(
     )
 
 
-def _last(service: ServiceSpec, record: BackupRecord) -> Iterator[tuple[str, float]]:
-    """Yield when the data was last backed up: of each instance, or of all that have the same."""
+def _last_backup_times(service: ServiceSpec, record: BackupRecord) -> Iterator[tuple[str, float]]:
+    """Yield each owner with the time at which its last existing backup began, or with 0."""
     pod, backup = service.backups[record.plan]
     if backup.member:
         yield pod.type, last_made(backup, record, "")
         return
     for name in names_of(pod.type, pod.count):
-        yield name, record.last_of(name) if name in record.made else 0.0
+        yield name, (record.last_of(name) if name in record.made else 0.0)
 
 
-def _trials(service: ServiceSpec, record: BackupRecord) -> Iterable[tuple[str, Trial]]:
-    """Return the trials that count: if one instance backs up for all, only the last one."""
-    _, backup = service.backups[record.plan]
-    trials = sorted(record.trials.items(), key=lambda each: each[1].at)
-    return trials[-1:] if backup.member else trials
+def _relevant_tests(backup: BackupSpec, record: BackupRecord) -> Iterable[tuple[str, Trial]]:
+    """Return each instance with its last test restore. With `member`, only the latest counts."""
+    tests = sorted(record.trials.items(), key=lambda item: item[1].at)
+    return tests[-1:] if backup.member else tests
 
 
 def last_made(backup: BackupSpec, record: BackupRecord, instance: str) -> float:
-    """Return when the last good backup of the instance's data began, whoever made it; 0 if none
-    exists."""
+    """Return when the last good backup of the instance's data began, or 0 if none exists.
+
+    With `member`, any instance may have made that backup.
+    """
     if backup.member:
         return max(record.existing.values(), default=0.0)
     return record.last_of(instance)
 
 
-def _due(backup: BackupSpec, last: float) -> float | None:
-    """Return when the next one is late: by default, when two in a row were missed."""
-    return late_time(backup.schedule, backup.late_after, last)
+def _late_at(backup: BackupSpec, made_at: float) -> float | None:
+    """Return when the backup after one at `made_at` counts as late, or None if it never does.
+
+    Without `late-after` in svc.yml, it is late when two scheduled times in a row were missed.
+    """
+    return late_time(backup.schedule, backup.late_after, made_at)
 
 
-def _words(plan: str, whose: str, last: float, since: float, now: float) -> str:
-    if last:
-        return f"{plan} of {whose} is late: the last good one began {duration(now - last)} ago"
-    return f"{plan} of {whose} is late: there is none after {duration(now - since)}"
+def _late_message(record: BackupRecord, owner: str, made_at: float, now: float) -> str:
+    plan = record.plan
+    if made_at:
+        return f"{plan} of {owner} is late: the last good one began {duration(now - made_at)} ago"
+    return f"{plan} of {owner} is late: there is none after {duration(now - record.since)}"

@@ -1,4 +1,8 @@
-"""Refuses a backup that does not fit into the new volumes, or warns of one that may not."""
+"""Checks whether the data of a backup fits into the volumes that a restore will create.
+
+The check runs before any server stops. It uses the sizes in the backup's manifest, the description
+that is stored with the backup.
+"""
 
 from collections.abc import Mapping
 
@@ -8,19 +12,23 @@ from holdfast.service.backup_fit import misfit
 
 
 def too_small(backup: Backup, sizes: Mapping[str, float], remedy: str, enforced: bool) -> str:
-    """Return a sentence if the data may not fit into new volumes of these MB, or else "".
+    """Raise CannotRestore if the data certainly does not fit. Return a warning if it may not fit.
 
-    Raises CannotRestore if it certainly does not. The size of replicated volumes is `enforced`.
+    Return "" if the data fits, or if the backup has no manifest. `sizes` has the MB of each new
+    volume, by path. `remedy` is the sentence that says how to get larger volumes. `enforced` says
+    that a task cannot write more than the volumes' size, as with replicated volumes (Ceph images).
     """
-    if (made := backup.manifest) is None:
+    manifest = backup.manifest
+    if manifest is None:
         return ""
-    saved = {each.path: each.size_mb for each in made.volumes}
-    found = misfit(made.size, saved, sizes, exact=enforced and made.unpacks)
-    if found is None:
+    saved_sizes = {volume.path: volume.size_mb for volume in manifest.volumes}
+    # Only a backup that is simply unpacked shows exactly how much space its data needs.
+    problem = misfit(manifest.size, saved_sizes, sizes, exact=enforced and manifest.unpacks)
+    if problem is None:
         return ""
-    if found.certain:
+    if problem.certain:
         raise CannotRestore(
-            f"the data of backup {backup.id} of {backup.instance} does not fit: {found.why}."
+            f"the data of backup {backup.id} of {backup.instance} does not fit: {problem.why}."
             f" {remedy}, then repeat the command"
         )
-    return f"The data of backup {backup.id} may not fit: {found.why}"
+    return f"The data of backup {backup.id} may not fit: {problem.why}"

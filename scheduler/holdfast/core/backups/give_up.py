@@ -1,4 +1,10 @@
-"""Gives up the restore of an instance without volumes, which has no former ones to return to."""
+"""Lets an operator give up the restore of an instance that has no volumes.
+
+The server of a pod instance does not start until its restore has succeeded. If a restore keeps
+failing, an instance with volumes can return to its previous volumes. An instance without volumes
+has no such way back. So the operator may start it without the backup, by forcing the restore's
+phase of the plan `recovery`: `holdfast plan force recovery "restore db-0"`.
+"""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -13,43 +19,51 @@ from holdfast.service.model import PodSpec
 
 
 def can_give_up(spec: PodSpec, pod: Pod) -> bool:
-    """Return whether the instance may start without its backup.
-
-    Never one with any kind of volume, whose server would start on a part of the data. Never one of
-    a new service, or one that is restored together with others, which would begin empty.
-    """
-    is_alone = spec.min_serving_copies is None and pod.deployed is not None
-    return is_half_restored(pod) and not spec.keeps_data and is_alone
+    """Return whether the instance has an unfinished restore, and may start without its backup."""
+    if not is_half_restored(pod):
+        return False
+    if spec.keeps_data:
+        return False  # with any kind of volume, the server would start on a part of the data
+    # In these two cases the service would begin empty.
+    is_restored_with_others = spec.min_serving_copies is not None
+    is_of_new_service = pod.deployed is None
+    return not is_restored_with_others and not is_of_new_service
 
 
 def give_up_words(name: str) -> tuple[str, ...]:
-    """Return the arguments of `holdfast` that give the restore of the instance up."""
+    """Return the arguments of the `holdfast` command that gives up the instance's restore."""
     return ("plan", "force", RECOVERY, f"{RESTORE} {name}")
 
 
 def to_give_up(ledger: Ledger, phase: str) -> Pod | None:
-    """Return the instance whose restore is that phase of `recovery`, if it can be given up."""
-    kind, _, name = phase.partition(" ")
+    """Return the instance of a phase such as "restore db-0", if its restore can be given up."""
+    phase_kind, _, name = phase.partition(" ")
     pod = ledger.pods.get(name)
-    if kind != RESTORE or pod is None or ledger.rank(name) is None:
+    if phase_kind != RESTORE or pod is None or ledger.rank(name) is None:
         return None
     return pod if can_give_up(ledger.service.pod(pod.type), pod) else None
 
 
 def give_up(ledger: Ledger, pod: Pod, new_id: Callable[[], str], now: float) -> str:
-    """Replace the instance by one without a backup. That starts when the restore has stopped."""
+    """Turn the restore into a plain replacement, and return the reply to the operator.
+
+    The new instance starts when the task of the restore has stopped.
+    """
+    # `replaced` describes the instance's predecessor, and names the backup to restore.
     assert pod.replaced is not None
-    plain = replace(pod.replaced, source=None, home=None)
-    spared = spared_tasks(ledger.service, pod, pod.spared)
-    ledger.put_pod(replace(pod, replaced=plain, hook=REPLACE, spared=spared))
+    without_backup = replace(pod.replaced, source=None, home=None)
+    # The restore skipped the tasks that prepare a new instance. Those of the plan `replace` run.
+    skipped_tasks = spared_tasks(ledger.service, pod, pod.spared)
+    ledger.put_pod(replace(pod, replaced=without_backup, hook=REPLACE, spared=skipped_tasks))
     if pod.reservation is not None:
         replace_pod(ledger, pod.name, new_id, now)
-    text = (
+
+    reply = (
         f"the restore of {pod.name} was given up, and {pod.name} starts without it. What `restore`"
         " has written is NOT undone, and may not be complete"
     )
     if any(task.uncertain for task in pod.tasks):
-        text += ". Its agent is unreachable, so `restore` may still run there"
-    if paused := paused_recovery(ledger.orders.get(RECOVERY), pod.name):
-        text += f". It may have to wait: {paused_words(paused)}"
-    return text
+        reply += ". Its agent is unreachable, so `restore` may still run there"
+    if pause := paused_recovery(ledger.orders.get(RECOVERY), pod.name):
+        reply += f". It may have to wait: {paused_words(pause)}"
+    return reply

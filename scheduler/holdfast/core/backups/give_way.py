@@ -1,6 +1,15 @@
-"""Ends the backups that could remove what a restore needs; see `backups_in_use`."""
+"""Ends running backups that could delete a backup which a restore needs.
+
+After making a backup, the backup's task deletes old backups according to `keep` in svc.yml. While a
+restore needs a backup, new tasks are launched without `keep` (`records/backups_in_use.py`).
+This module ends the tasks that were launched earlier. The core calls it in its steps, and when a
+restore is accepted.
+
+When a task is ended, its `after` command still runs, and a stopped server starts again.
+"""
 
 from collections import defaultdict
+from collections.abc import Mapping
 from dataclasses import replace
 
 from holdfast.core.backups.run_book import RunBook
@@ -13,24 +22,46 @@ from holdfast.service.model import backup_task
 
 
 def give_way_to_restores(ledger: Ledger, now: float) -> None:
-    """The try of an instance that is to be restored is cancelled. That of another one fails, and is
-    repeated as usual. Either way `after` runs, and a server that was stopped starts again."""
+    """Forget the waiting restore commands that have expired, and end the dangerous backups."""
     restores = ledger.observed.restores
-    restores.waiting = {id_: each for id_, each in restores.waiting.items() if now < each.until}
-    makers: dict[str, dict[str, str]] = defaultdict(dict)
+    restores.waiting = {
+        backup_id: restore for backup_id, restore in restores.waiting.items() if now < restore.until
+    }
+    # For each section of `backups`: the instance that made a needed backup -> the one that gets it.
+    readers_by_section: dict[str, dict[str, str]] = defaultdict(dict)
     for reader, source in needed_backups(ledger):
-        makers[source.backup][maker_of(reader, source)] = reader
-    for section, readers in makers.items():
+        readers_by_section[source.backup][maker_of(reader, source)] = reader
+    for section, reader_by_maker in readers_by_section.items():
         plan = backup_task(section)
-        # A task without a turn is being ended already.
-        for name in [name for name, turns in ledger.turns.items() if plan in turns]:
-            book, pod = RunBook(ledger, plan), ledger.pods.get(name)
-            if restores.is_to_stop(name) and removes(book.backup) and book.known(name).running:
-                cancel(book, name, ResultCode.CANCELLED, "it gave way to a restore", now)
-                ledger.put_runs(replace(book.log))  # the runner reads the results again
-            elif pod is not None and (task := pod.task(plan)) and task.stopping is None:
-                for maker, reader in readers.items():
-                    if may_remove(ledger, pod, section, maker):
-                        why = f"its `keep` could remove what the restore of {reader} needs"
-                        end_task(ledger, name, plan, why, now)
-                        break
+        # A turn is the request that the task runs. A task without a turn is being ended already.
+        names_with_turn = [name for name, turns in ledger.turns.items() if plan in turns]
+        for name in names_with_turn:
+            _end_if_dangerous(RunBook(ledger, plan), name, reader_by_maker, now)
+
+
+def _end_if_dangerous(
+    book: RunBook, name: str, reader_by_maker: Mapping[str, str], now: float
+) -> None:
+    """End the backup of one instance if it could delete a needed backup.
+
+    If the instance is itself about to be restored, its backup is cancelled. The backup of another
+    instance is killed, counts as failed, and is tried again as usual.
+    """
+    ledger = book.ledger
+    is_to_be_restored = ledger.observed.restores.is_to_stop(name)
+    if is_to_be_restored and removes(book.backup) and book.known(name).running:
+        cancel(book, name, ResultCode.CANCELLED, "it gave way to a restore", now)
+        # A new log object makes the plan's runner read the results again.
+        ledger.put_runs(replace(book.log))
+        return
+    pod = ledger.pods.get(name)
+    if pod is None:
+        return
+    task = pod.task(book.task)
+    if task is None or task.stopping is not None:
+        return
+    for maker, reader in reader_by_maker.items():
+        if may_remove(ledger, pod, book.backup.name, maker):
+            reason = f"its `keep` could remove what the restore of {reader} needs"
+            end_task(ledger, name, book.task, reason, now)
+            return

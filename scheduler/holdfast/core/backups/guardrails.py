@@ -1,5 +1,13 @@
-"""Applies the operator's policy to backups, restores and copies of the records. No order overrules
-it. Reading from a repository brings data in, so only the class of that data is judged."""
+"""Applies the site's policy to backups, restores and copies of the scheduler's records.
+
+The policy gives each service a *data class*, such as `personal`. The rules of a class, the
+*guardrails*, say in which regions and repositories its data may be, and whether it must be
+encrypted. No command overrules them. A `Breach` describes a broken rule; None means "allowed".
+
+Writing is judged by the repository that is written to. Reading is judged only by the class of the
+data that is read: the reading service must have all rules of that class. Each backup is labelled
+with the classes that its data had.
+"""
 
 from collections.abc import Iterable, Mapping
 
@@ -17,105 +25,146 @@ from holdfast.service.policy.guardrails import Guardrails
 from holdfast.service.policy.model import SitePolicy
 
 
-def forbidden_backup(ledger: Ledger, name: str, task: str) -> Breach | None:
-    """Return why that task of the instance must not write to its repository. An instance that no
-    update has reached yet has its former one."""
-    rails = ledger.guardrails
-    if not rails.applies:
+def forbidden_backup(ledger: Ledger, name: str, task_name: str) -> Breach | None:
+    """Return the breach if the instance's backup task must not write to its repository."""
+    guardrails = ledger.guardrails
+    if not guardrails.applies:
         return None
-    launched = ledger.configs[ledger.config_for(ledger.pods.get(name), may_move=False)].backups
-    _, backup = launched.get(task) or ledger.service.backups[task]
-    return rails.repository(backup.repository)
+    # Until an update reaches the instance, it uses the repository of its previous definition.
+    config_id = ledger.config_for(ledger.pods.get(name), may_move=False)
+    launched_backups = ledger.configs[config_id].backups
+    _, backup = launched_backups.get(task_name) or ledger.service.backups[task_name]
+    return guardrails.repository(backup.repository)
 
 
 def forbidden_restore(ledger: Ledger, name: str) -> Breach | None:
-    """Return why no backup is restored where the instance is, not even for a test."""
-    pod, rails = ledger.pods.get(name), ledger.guardrails
-    held = pod.reservation if pod is not None else None
-    if held is None:
-        return forbidden_plain(rails, volumes_of(ledger, pod)) or rails.unknown
-    return forbidden_location(rails, held.region, volumes_of(ledger, pod))
+    """Return the breach if the instance's region or volumes must not get data, even for a test."""
+    pod = ledger.pods.get(name)
+    guardrails = ledger.guardrails
+    reservation = pod.reservation if pod is not None else None
+    if reservation is None:
+        # There is no region yet. Judge the volumes' encryption, and whether the rules are known.
+        return forbidden_plain(guardrails, volumes_of(ledger, pod)) or guardrails.unknown
+    return forbidden_location(guardrails, reservation.region, volumes_of(ledger, pod))
 
 
-def forbidden_own(rails: Guardrails, backup_id: str, carried: Iterable[str]) -> Breach | None:
-    """Return why the service gets no backup from its own folders that has `carried` these classes.
+def forbidden_own(
+    guardrails: Guardrails, backup_id: str, backup_classes: Iterable[str]
+) -> Breach | None:
+    """Return the breach if the service must not read a backup from its own directories.
 
-    One without a class is from before the service had one, and has the class that it has now.
+    A backup without a class is from before the service had one. It counts as of the current class.
     """
-    return rails.reads(f"backup {backup_id}", rails.service, [*carried, rails.class_name])
+    classes = [*backup_classes, guardrails.class_name]
+    return guardrails.reads(f"backup {backup_id}", guardrails.service, classes)
 
 
 def require_class(
-    rails: Guardrails, maker: str, backups: Iterable[Backup], classes: Mapping[str, str]
+    guardrails: Guardrails,
+    source_service: str,
+    backups: Iterable[Backup],
+    service_classes: Mapping[str, str],
 ) -> None:
-    """Raise CannotRestore if the service has a weaker class than a backup, or than its `maker` has
-    now. `classes` are those of the framework's services."""
-    name = maker.strip("/")
+    """Raise CannotRestore if the service's class is too weak for backups of `source_service`.
+
+    Both the classes of the backups and the current class of `source_service` count.
+    `service_classes` has the class of each service of the framework, by name.
+    """
+    source_name = source_service.strip("/")
     for backup in backups:
-        known = (*backup.stored.data_classes, classes.get(name, ""))
-        if name == rails.service.strip("/"):
-            breach = forbidden_own(rails, backup.id, known)
+        classes = (*backup.stored.data_classes, service_classes.get(source_name, ""))
+        if source_name == guardrails.service.strip("/"):
+            breach = forbidden_own(guardrails, backup.id, classes)
         else:
-            breach = rails.reads(f"backup {backup.id}", maker, known)
+            breach = guardrails.reads(f"backup {backup.id}", source_service, classes)
         if breach:
             raise CannotRestore(str(breach))
 
 
 def forbidden_folder(
-    rails: Guardrails, folder: ToolFolder, found: Found, others: Iterable[ServiceSpec]
+    guardrails: Guardrails,
+    folder: ToolFolder,
+    listing: Found,
+    other_services: Iterable[ServiceSpec],
 ) -> Breach | None:
-    """Return why the service must not get the tool folder.
+    """Return the breach if the service must not get access to the tool folder.
 
-    `found` are the backups of the folder's owner, and `others` the framework's other services. A
-    name can belong to different services in different repositories. So only a backup in the
-    folder's repository shows the class of its data, or a service that writes to the folder.
+    A *tool folder* is a directory in a repository that a service's own backup tool uses. It may
+    belong to another service. `listing` has the backups of the folder's owner, and `other_services`
+    are the framework's other services.
     """
-    there = Found(tuple(each for each in found.backups if each.repository == folder.repository))
-    if not folder.service:  # a service of the same name on another cluster may have filled it
-        own = (forbidden_own(rails, b.id, b.stored.data_classes) for b in last_class(there))
-        return next(filter(None, own), None)
-    source = owner_of(folder)
-    data = f"the data of {source} in the repository {folder.repository}"
-    unread = found.unreadable.get(folder.repository)
-    if unread and not rails.policy.assigned(source):
-        return Breach(Rule.DATA_CLASS, f"the class of {data} cannot be read: {unread}")
-    hosted = [each for each in others if each.name.strip("/") == source]
-    evidence = []
-    if there.backups or any(_writes_to(each, folder.repository) for each in hosted):
-        backups = (*last_class(there), *last_class(found))
-        evidence = ["", *(name for each in backups for name in each.stored.data_classes)]
-        evidence += (Guardrails.of(each, rails.policy).class_name for each in hosted)
-    return rails.reads(data, source, evidence)
+    repository = folder.repository
+    in_repository = Found(
+        tuple(backup for backup in listing.backups if backup.repository == repository)
+    )
+    if not folder.service:
+        # The folder is the service's own. But a namesake on another cluster may have filled it.
+        for backup in last_class(in_repository):
+            if breach := forbidden_own(guardrails, backup.id, backup.stored.data_classes):
+                return breach
+        return None
+
+    owner = owner_of(folder)
+    description = f"the data of {owner} in the repository {repository}"
+    listing_error = listing.unreadable.get(repository)
+    if listing_error and not guardrails.policy.assigned(owner):
+        return Breach(
+            Rule.DATA_CLASS, f"the class of {description} cannot be read: {listing_error}"
+        )
+    owner_specs = [spec for spec in other_services if spec.name.strip("/") == owner]
+    # One name can belong to different services in different repositories. So the owner's classes
+    # count only if it has a backup in this repository, or writes to this folder. If not, `classes`
+    # stays empty, and the read is refused unless the policy itself gives the owner a class.
+    classes = []
+    if in_repository.backups or any(_has_own_folder_in(spec, repository) for spec in owner_specs):
+        classes.append("")  # "no class", which counts if nothing else is found
+        for backup in (*last_class(in_repository), *last_class(listing)):
+            classes.extend(backup.stored.data_classes)
+        for spec in owner_specs:
+            classes.append(Guardrails.of(spec, guardrails.policy).class_name)
+    return guardrails.reads(description, owner, classes)
 
 
 def owner_of(folder: ToolFolder) -> str:
-    """Return the service that the folder names. `team__db` leads to the folder of team/db."""
+    """Return the service that the tool folder names. `team__db` leads to the folder of team/db."""
     return folder.service.replace("__", "/").strip("/")
 
 
-def _writes_to(spec: ServiceSpec, repository: str) -> bool:
-    folders = (each for pod in spec.pods for each in pod.tool_folders)
-    return any(each.repository == repository and not each.service for each in folders)
+def _has_own_folder_in(service: ServiceSpec, repository: str) -> bool:
+    """Return whether the service writes to a tool folder of its own in the repository."""
+    for pod in service.pods:
+        for folder in pod.tool_folders:
+            if folder.repository == repository and not folder.service:
+                return True
+    return False
 
 
-def last_class(found: Found) -> list[Backup]:
-    """Return the latest backup that carries a class, if any. Earlier ones have the same data."""
-    return [each for each in found.backups if each.stored.data_classes][:1]
+def last_class(listing: Found) -> list[Backup]:
+    """Return a list with the latest backup that has a data class, or an empty list.
+
+    Earlier backups contain the same data, so that class applies to them, too.
+    """
+    classified = [backup for backup in listing.backups if backup.stored.data_classes]
+    return classified[:1]
 
 
 def forbidden_copy(records: Stored, policy: SitePolicy, repository: str, only: str = "") -> str:
-    """Return why these records must not be copied there; "" if they may. They have the definitions
-    of all services. With `only`, judge just the service of that name."""
-    for path, target in sorted(records.items(), key=lambda each: each[0]):
-        key, rest = split_path(path)
-        if not key or rest != TARGET_PATH:
+    """Return why the scheduler's records must not be copied to the repository, or "" if they may.
+
+    `records` are the contents of ZooKeeper, by path. They include the definitions of all services,
+    so the rules of each service apply. With `only`, judge just the service of that name.
+    """
+    for path, target in sorted(records.items(), key=lambda item: item[0]):
+        service_key, path_in_service = split_path(path)
+        if not service_key or path_in_service != TARGET_PATH:
             continue
-        definition = records.get(f"{key}:{config_path(target['id'])}")
+        # This record has the id of the definition that the service is to run.
+        definition = records.get(f"{service_key}:{config_path(target['id'])}")
         if definition is None and (policy.classes or policy.lost):
-            return f"the definition of {key} was being changed, so its class is not known"
+            return f"the definition of {service_key} was being changed, so its class is not known"
         if definition is None or only not in ("", definition["name"]):
             continue
-        rails = Guardrails(policy, definition["name"], definition.get("data_class", ""))
-        if breach := rails.repository(repository):
-            return f"they have the definition of {rails.service}, and {breach}"
+        guardrails = Guardrails(policy, definition["name"], definition.get("data_class", ""))
+        if breach := guardrails.repository(repository):
+            return f"they have the definition of {guardrails.service}, and {breach}"
     return ""

@@ -1,4 +1,12 @@
-"""Says what has gone wrong in the last tries of backups, and what else an operator should know."""
+"""Reports the failed tries and the warnings of one backup plan or test restore plan.
+
+A *finding* is a message that operators see in the service's status. `BackupSchedule` collects the
+findings for each plan. The plan's `RunBook` gives access to its settings and its stored results.
+
+Of an instance's results, `last` is the last try that ended, and `good` the last that succeeded. In
+a result, `trouble` is the failure code (0 for none) and `words` is the message. `caveats` are the
+warnings of a success. With `member` in svc.yml, one instance backs up for all.
+"""
 
 from collections.abc import Iterator
 
@@ -16,84 +24,113 @@ from holdfast.service.instance_names import type_and_index
 
 
 def failures(book: RunBook, now: float) -> Iterator[Finding]:
-    """Yield the instances whose last try has failed, or that are stopped for long.
+    """Yield a finding for each instance whose last try has failed, or that is stopped for long.
 
-    A test restore that speaks against its backup is told by `backup_faults` instead.
+    A test restore that shows a bad backup is reported by `unreliable.py` instead.
     """
-    everyone = book.recorded()
-    good = (known.good.run for known in everyone if known.good is not None)
-    for_all = max(good, default=0) if book.backup.member else 0
-    for known in everyone:
-        if (
-            known.running is None
-            and not known.killed_at_mb
-            and not (known.last and known.last.trouble)
-        ):
+    all_results = book.recorded()
+    # With `member`, the success of any instance makes up for all failures until that run.
+    covered_until_run = 0
+    if book.backup.member:
+        good_runs = (results.good.run for results in all_results if results.good is not None)
+        covered_until_run = max(good_runs, default=0)
+    for results in all_results:
+        running_try = results.running
+        has_failed = results.killed_at_mb or (results.last and results.last.trouble)
+        if running_try is None and not has_failed:
             continue
-        of = BackupOf(book.plan, known.instance)
-        if known.running is not None and (text := _long_stop(book, known, known.running, now)):
-            yield Finding(FindingKind.LONG_STOP, of, known.running.began, text)
-        elif text := _failure(book, known, for_all, now):
-            yield Finding(FindingKind.FAILED, of, _failing_since(known), text)
+        subject = BackupOf(book.plan, results.instance)
+        if running_try is not None:
+            text = _long_stop_message(book, results, running_try, now)
+            if text:
+                yield Finding(FindingKind.LONG_STOP, subject, running_try.began, text)
+                continue
+        if text := _failure_message(book, results, covered_until_run, now):
+            yield Finding(FindingKind.FAILED, subject, _failing_since(results), text)
 
 
-def _failing_since(known: InstanceResults) -> float:
-    """Return when the first of the failed runs ended that follow the last good one."""
-    good = known.good.run if known.good is not None else -1
-    ended = (each for each in (*known.results, known.last) if each and each.trouble and each.ended)
-    return min((each.ended for each in ended if each.run > good), default=0.0) or (
-        known.last.ended if known.last else 0.0
-    )
+def _failing_since(results: InstanceResults) -> float:
+    """Return when the first failed run after the instance's last success ended."""
+    last_good_run = results.good.run if results.good is not None else -1
+    failure_times = []
+    for result in (*results.results, results.last):
+        if result and result.trouble and result.ended and result.run > last_good_run:
+            failure_times.append(result.ended)
+    if failure_times:
+        return min(failure_times)
+    return results.last.ended if results.last else 0.0
 
 
-def _long_stop(book: RunBook, known: InstanceResults, running: Result, now: float) -> str:
-    stopped = now - running.began if book.stops and running.began else 0.0
-    if stopped < limits.long_stop(known):
-        return ""
+def _long_stop_message(
+    book: RunBook, results: InstanceResults, running_try: Result, now: float
+) -> str | None:
+    """Return a warning if the server has been stopped for its backup unusually long."""
+    stopped_seconds = now - running_try.began if book.stops and running_try.began else 0.0
+    if stopped_seconds < limits.long_stop(results):
+        return None
+    remaining_seconds = max(0.0, running_try.deadline - now)
     return (
-        f"{known.instance} has been stopped for {book.plan} for {duration(stopped)}, and starts"
-        f" again within {duration(max(0.0, running.deadline - now))}. To start it now, type"
+        f"{results.instance} has been stopped for {book.plan} for {duration(stopped_seconds)}, and"
+        f" starts again within {duration(remaining_seconds)}. To start it now, type"
         f" `holdfast plan stop {book.plan}`"
     )
 
 
-def _failure(book: RunBook, known: InstanceResults, for_all: int, now: float) -> str:
-    name, last = known.instance, known.last
-    if last is not None and book.lacks_memory(name):
-        order = "verify" if book.verifies else f"now {book.backup.name}"
+def _failure_message(
+    book: RunBook, results: InstanceResults, covered_until_run: int, now: float
+) -> str | None:
+    """Return how the instance's last try has failed, or None if there is nothing to report."""
+    name = results.instance
+    last_try = results.last
+    if last_try is None:
+        return None
+    if book.lacks_memory(name):
+        verb = "verify" if book.verifies else f"now {book.backup.name}"
         return (
             f"{book.plan} of {name} ran out of memory. It is not tried again until you change"
-            f" `backups.{book.backup.name}.memory` or type `holdfast backup {order}`: {last.words}"
+            f" `backups.{book.backup.name}.memory` or type `holdfast backup {verb}`:"
+            f" {last_try.words}"
         )
-    if last is None or last.code.is_good or not last.trouble or last.run <= for_all:
-        return ""
-    ago = f"{duration(max(0.0, now - last.ended))} ago"
+    if last_try.code.is_good or not last_try.trouble or last_try.run <= covered_until_run:
+        return None
+    ago = f"{duration(max(0.0, now - last_try.ended))} ago"
     if not book.verifies:
-        return f"{book.plan} of {name} failed {ago}: {last.words}"
-    if last.trouble in limits.OF_THE_BACKUP:
-        return ""
-    return f"{book.plan} of {name} could not test the backup {ago}: {last.words}"
+        return f"{book.plan} of {name} failed {ago}: {last_try.words}"
+    if last_try.trouble in limits.OF_THE_BACKUP:
+        return None
+    return f"{book.plan} of {name} could not test the backup {ago}: {last_try.words}"
 
 
 def remarks(book: RunBook, now: float) -> Iterator[Finding]:
-    """Yield what is no failure, but may surprise."""
+    """Yield the findings that are no failures, but may surprise an operator."""
     if book.log.suspended and book.is_scheduled:
         text = (
             f"the schedule of {book.plan} is suspended by `holdfast plan {book.log.suspended}`. To"
             f" resume it, type `holdfast plan resume {book.plan}`"
         )
         yield Finding(FindingKind.SUSPENDED, BackupOf(book.plan, book.pod.type), now, text)
-    if not book.verifies and not book.backup.member and book.pod.min_serving_copies is None:
-        yield from _not_restored(book, now)
-    yield from _warnings(book, now)
+    each_has_own_data = not book.backup.member and book.pod.min_serving_copies is None
+    if not book.verifies and each_has_own_data:
+        yield from _replaced_without_restore(book, now)
+    successes = _last_successes(book)
+    yield from _caveats_of_successes(book, successes, now)
+    yield from _caveats_of_restores(book, successes)
 
 
-def _warnings(book: RunBook, now: float) -> Iterator[Finding]:
-    """Yield the caveats of the last success of each instance, or of the one that was for all."""
-    good = [(each.instance, each.good) for each in book.recorded() if each.good is not None]
+def _last_successes(book: RunBook) -> dict[str, Result]:
+    """Return the last success of each instance, by name. With `member`, return only the latest."""
+    successes = [
+        (results.instance, results.good) for results in book.recorded() if results.good is not None
+    ]
     if book.backup.member:
-        good = sorted(good, key=lambda each: each[1].ended)[-1:]
-    for name, result in good:
+        successes = sorted(successes, key=lambda item: item[1].ended)[-1:]
+    return dict(successes)
+
+
+def _caveats_of_successes(
+    book: RunBook, successes: dict[str, Result], now: float
+) -> Iterator[Finding]:
+    for name, result in successes.items():
         if result.caveats:
             ago = duration(max(0.0, now - result.ended))
             text = (
@@ -101,41 +138,55 @@ def _warnings(book: RunBook, now: float) -> Iterator[Finding]:
                 f" {name} {book.task}`"
             )
             yield Finding(FindingKind.CAVEAT, BackupOf(book.plan, name), result.ended, text)
-    made = {"" if book.backup.member else name: result.ended for name, result in good}
-    for name in sorted(book.ledger.observed.restores.results, key=type_and_index):
-        last = book.ledger.observed.restores.results[name]
-        is_backed_up = made.get("" if book.backup.member else name, 0.0) > last.at
-        if last.task == book.plan and last.caveats and not is_backed_up:
-            yield _restore_warning(book, name, last)
 
 
-def _restore_warning(book: RunBook, name: str, result: RestoreResult) -> Finding:
-    """Return the finding on a restore with caveats. Its log does not help with a host name."""
-    text, command = result.text, f"holdfast logs {name} {book.task}"
-    if result.caveats == Caveat.OTHER_HOSTNAME:
+def _caveats_of_restores(book: RunBook, successes: dict[str, Result]) -> Iterator[Finding]:
+    """Yield the caveats of each instance's last restore, until its data is backed up again."""
+    restores = book.ledger.observed.restores.results
+    for name in sorted(restores, key=type_and_index):
+        restore = restores[name]
+        if restore.task != book.plan or not restore.caveats:
+            continue
+        last_backup = (
+            next(iter(successes.values()), None) if book.backup.member else successes.get(name)
+        )
+        backed_up_at = last_backup.ended if last_backup is not None else 0.0
+        if backed_up_at <= restore.at:
+            yield _restore_finding(book, name, restore)
+
+
+def _restore_finding(book: RunBook, name: str, restore: RestoreResult) -> Finding:
+    """Return the finding on a restore with caveats, with the command that helps."""
+    text = restore.text
+    command = f"holdfast logs {name} {book.task}"
+    if restore.caveats == Caveat.OTHER_HOSTNAME:  # the task's log does not help with that
         command = "holdfast update start svc.yml"
         text += (
             f". If the server lacks its data, set that name in svc.yml and type `{command}`. If it"
             f" has its data, `holdfast backup now {book.backup.name}` ends this warning"
         )
-    return Finding(FindingKind.CAVEAT, BackupOf(book.plan, name), result.at, text, command)
+    return Finding(FindingKind.CAVEAT, BackupOf(book.plan, name), restore.at, text, command)
 
 
-def _not_restored(book: RunBook, now: float) -> Iterator[Finding]:
-    """Yield the instances that began empty after a replacement, while their former volume is kept.
+def _replaced_without_restore(book: RunBook, now: float) -> Iterator[Finding]:
+    """Yield the instances that were replaced with empty volumes, while their old volume is kept.
 
-    Their new backups succeed, and say nothing of the data that they had.
+    Their new backups succeed, which hides that these backups lack the previous data.
     """
     ledger = book.ledger
     record = ledger.backups.get(book.task)
-    last = {left.pod: left for left in sorted(departures(ledger, now), key=lambda left: left.at)}
-    for name, left in last.items():
-        wanted = record is not None and name in record.made and ledger.rank(name) is not None
-        if left.code in STARTS_EMPTY and left.volume and wanted:
+    # A departure says that an instance has left its volumes. Keep the latest of each instance.
+    oldest_first = sorted(departures(ledger, now), key=lambda departure: departure.at)
+    last_departures = {departure.pod: departure for departure in oldest_first}
+    for name, departure in last_departures.items():
+        if record is None or name not in record.made or ledger.rank(name) is None:
+            continue  # the instance never had a backup, or svc.yml no longer has the instance
+        if departure.code in STARTS_EMPTY and departure.volume:
+            ago = duration(max(0.0, now - departure.at))
             text = (
-                f"{name} was replaced with empty volumes {duration(max(0.0, now - left.at))} ago,"
+                f"{name} was replaced with empty volumes {ago} ago,"
                 " and was not restored: only its backups from before have its former data."
                 " `holdfast backup list` shows them. If that data is not needed, destroy or forget"
-                f" volume {left.volume}"
+                f" volume {departure.volume}"
             )
-            yield Finding(FindingKind.NOT_RESTORED, BackupOf(book.plan, name), left.at, text)
+            yield Finding(FindingKind.NOT_RESTORED, BackupOf(book.plan, name), departure.at, text)

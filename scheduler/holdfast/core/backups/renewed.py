@@ -1,6 +1,9 @@
-"""Notes when instances leave their data, for the guardrail `max-backup-age`.
+"""Records when each instance last left its data, for the policy rule `max-backup-age`.
 
-The record of a retired volume tells it only until that volume is destroyed.
+That rule demands a recent backup of an instance's current data. When the instance gets other data,
+for example by `pod replace`, its earlier backups no longer count. The record of the old volume has
+the time of that *departure*, but only until the volume is destroyed. So `BackupSchedule` has the
+time copied into the field `renewed` of each backup's record.
 """
 
 from dataclasses import replace
@@ -11,21 +14,30 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.tasks.tracker import TOLERANCE_SECONDS
 from holdfast.service.instance_names import type_of
 
-_KEEP_DATA = (*OF_MOVES, CauseCode.FAILED_OVER, CauseCode.NEVER_STARTED)
+_CAUSES_THAT_KEEP_DATA = (*OF_MOVES, CauseCode.FAILED_OVER, CauseCode.NEVER_STARTED)
+"""The causes for which an instance leaves its volumes without losing any data."""
 
 
 def note_renewed(ledger: Ledger, now: float) -> None:
-    """Store it with each backup of their pod."""
+    """Store each instance's latest departure in the records of its pod type's backups."""
     if not ledger.guardrails.rules.max_backup_age:
         return
-    lost = (each for each in departures(ledger) if each.used and each.code not in _KEEP_DATA)
-    left = [(each.pod, each.at) for each in lost if each.at <= now + TOLERANCE_SECONDS]
-    for plan, (pod, _) in ledger.service.backups.items() if left else ():
-        if (record := ledger.backups.get(plan)) is None:
+    data_departures = []
+    for departure in departures(ledger):
+        has_left_data = departure.used and departure.code not in _CAUSES_THAT_KEEP_DATA
+        # A time in the future comes from a scheduler whose clock was ahead.
+        if has_left_data and departure.at <= now + TOLERANCE_SECONDS:
+            data_departures.append(departure)
+    if not data_departures:
+        return
+    for plan, (pod_spec, _) in ledger.service.backups.items():
+        record = ledger.backups.get(plan)
+        if record is None:
             continue
-        renewed = dict(record.renewed)
-        for name, at in left:
-            if type_of(name) == pod.type:
-                renewed[name] = max(at, renewed.get(name, 0.0))
-        if renewed != record.renewed:
-            ledger.put_backup(replace(record, renewed=renewed))
+        departed_at = dict(record.renewed)
+        for departure in data_departures:
+            name = departure.pod
+            if type_of(name) == pod_spec.type:
+                departed_at[name] = max(departure.at, departed_at.get(name, 0.0))
+        if departed_at != record.renewed:
+            ledger.put_backup(replace(record, renewed=departed_at))

@@ -1,4 +1,12 @@
-"""Tells what is wrong with a repository of backups, and the way out."""
+"""Describes the problems of backup repositories, each with its way out.
+
+A repository has one directory (`BackupFolder`) for each instance and each section of `backups` in
+svc.yml. Code outside the core reads these directories into a *listing*. A *gap* of a listing is a
+part that could not be read, or that lacks expected backups.
+
+The functions here compare a listing with the scheduler's records, for the API and for the periodic
+check of the repositories. `RepositoryProblems` keeps the result of that check in the core.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -12,14 +20,18 @@ from holdfast.core.evidence.volumes import DISK_USED
 from holdfast.core.orders import ChangePassword
 from holdfast.core.records.backups import BackupOf, BackupRecord, Finding, FindingKind
 from holdfast.core.records.catalog import Found, Place, Unread
-from holdfast.core.records.runs import AllResults
+from holdfast.core.records.runs import AllResults, Result
 from holdfast.service.hosted import backup_folder
 from holdfast.service.model import ServiceSpec
 
+_BYTES_PER_MB = 2**20
+
 
 def why_unread(error: Failed, repository: str, index: str = "") -> str:
-    """Return the words of a failure, with the ways out that only the scheduler has. `index` is the
-    folder of the index if that alone is concerned."""
+    """Return the message of a failure to read a repository, with advice if there is any.
+
+    `index` is the directory of the repository's index, if only the index could not be read.
+    """
     text = str(error).rstrip(". ")
     if error.trouble is Trouble.WRONG_PASSWORD:
         return (
@@ -33,133 +45,186 @@ def why_unread(error: Failed, repository: str, index: str = "") -> str:
 
 
 def recorded(service: ServiceSpec, records: Mapping[str, BackupRecord]) -> set[Place]:
-    """Return the folders of which the records know that a backup was made."""
-    return {
-        Place(backup.repository, backup_folder(service.name, instance, backup.name))
-        for plan, (_, backup) in service.backups.items()
-        if plan in records
-        for instance in records[plan].made
-    }
+    """Return the directories into which a backup was made, according to the records (by plan)."""
+    folders = set()
+    for plan, (_, backup) in service.backups.items():
+        if plan not in records:
+            continue
+        for instance in records[plan].made:
+            path = backup_folder(service.name, instance, backup.name)
+            folders.add(Place(backup.repository, path))
+    return folders
 
 
-def with_vanished(found: Found, expected: set[Place]) -> Found:
-    """Return the listing, which also says which `expected` folders no repository has."""
-    there = {place.folder for place in found.folders}
-    unread = {(each.repository, each.instance) for each in found.unread}
-    why = (
+def with_vanished(listing: Found, expected: set[Place]) -> Found:
+    """Return the listing with a gap for each `expected` directory that no repository has."""
+    existing_paths = {folder.folder for folder in listing.folders}
+    # Pairs of repository and instance. The instance "" stands for the entire repository.
+    reported = {(gap.repository, gap.instance) for gap in listing.unread}
+    reason = (
         "it has no backups, although the scheduler's records know of some. Check its `url`, that"
         " the right disk is mounted, and that no rule of the storage deletes old files. If you"
         " mean to begin anew there, type `holdfast backup now`"
     )
-    vanished = (
-        Unread(place.repository, Trouble.NO_SUCH_BACKUP, why, place.instance)
-        for place in sorted(expected)
-        if place.folder not in there
-        and not unread & {(place.repository, ""), (place.repository, place.instance)}
-    )
-    return replace(found, unread=(*found.unread, *vanished))
+    gaps = list(listing.unread)
+    for folder in sorted(expected):
+        if folder.folder in existing_paths:
+            continue
+        if reported.isdisjoint({(folder.repository, ""), (folder.repository, folder.instance)}):
+            gaps.append(Unread(folder.repository, Trouble.NO_SUCH_BACKUP, reason, folder.instance))
+    return replace(listing, unread=tuple(gaps))
 
 
-def emptied(found: Found, expected: set[Place]) -> list[Place]:
-    """Return the `expected` folders that are there, but have no complete backup any more."""
-    filled = {each.place.folder for each in found.backups}
-    return sorted(place for place in expected & found.folders if place.folder not in filled)
+def emptied(listing: Found, expected: set[Place]) -> list[Place]:
+    """Return the `expected` directories that exist, but no longer have a complete backup."""
+    filled_paths = {backup.place.folder for backup in listing.backups}
+    existing = expected & listing.folders
+    return sorted(folder for folder in existing if folder.folder not in filled_paths)
 
 
-def gone(found: Found, service: ServiceSpec, results: AllResults) -> Iterator[Unread]:
-    """Yield the last backups that the records have as made, and that their folder lacks though it
-    was read, or that only a former `to` has. The `results` must be older than the listing."""
-    there = {place.folder for place in found.folders}
-    last_run: dict[str, dict[str, int]] = {}
-    for each in found.backups:
-        runs = last_run.setdefault(each.place.folder, {})
-        runs[each.repository] = max(each.run, runs.get(each.repository, 0))
-    for plan, (_, backup) in service.backups.items():
-        made = [
-            (each.good, name) for (of, name), each in results.items() if of == plan and each.good
-        ]
-        if backup.member:  # `keep` removes those of former members
-            made = sorted(made, key=lambda each: each[0].run)[-1:]
-        for good, name in made:
-            folder = backup_folder(service.name, name, backup.name)
-            having = [each for each, run in last_run.get(folder, {}).items() if run >= good.run]
-            if not good.backup_id or folder not in there or backup.repository in having:
+def gone(listing: Found, service: ServiceSpec, results: AllResults) -> Iterator[Unread]:
+    """Yield a gap for each instance whose last recorded backup is not in its repository.
+
+    The backup is either lost, or only in a repository that svc.yml used before. `results` must
+    have been read before the listing was made, or a new backup would seem lost.
+    """
+    listed_paths = {folder.folder for folder in listing.folders}
+    last_runs = _last_listed_runs(listing)
+    for plan, (_, spec) in service.backups.items():
+        last_backups = _last_good_results(results, plan)
+        if spec.member:
+            # One instance backs up for all. `keep` removes the backups that others made earlier.
+            last_backups = sorted(last_backups, key=lambda item: item[1].run)[-1:]
+        for name, result in last_backups:
+            path = backup_folder(service.name, name, spec.name)
+            if not result.backup_id or path not in listed_paths:
                 continue
-            why = (
-                f"its last backup {good.backup_id} is GONE. Check that the storage has not lost"
-                " or rolled back files, and type `holdfast backup now`"
-            )
-            if having:
-                why = (
-                    f"its last backup is only in {having[0]}, and a restore of it needs"
-                    f" `to: {having[0]}`. Type `holdfast backup now`"
+            run_by_repository = last_runs.get(path, {})
+            holders = [holder for holder, run in run_by_repository.items() if run >= result.run]
+            if spec.repository in holders:
+                continue
+            if holders:
+                reason = (
+                    f"its last backup is only in {holders[0]}, and a restore of it needs"
+                    f" `to: {holders[0]}`. Type `holdfast backup now`"
                 )
-            yield Unread(backup.repository, Trouble.NO_SUCH_BACKUP, why, name)
+            else:
+                reason = (
+                    f"its last backup {result.backup_id} is GONE. Check that the storage has not"
+                    " lost or rolled back files, and type `holdfast backup now`"
+                )
+            yield Unread(spec.repository, Trouble.NO_SUCH_BACKUP, reason, name)
+
+
+def _last_listed_runs(listing: Found) -> dict[str, dict[str, int]]:
+    """Return the number of the last run that has a backup, by directory and then by repository."""
+    last_runs: dict[str, dict[str, int]] = {}
+    for backup in listing.backups:
+        runs = last_runs.setdefault(backup.place.folder, {})
+        runs[backup.repository] = max(backup.run, runs.get(backup.repository, 0))
+    return last_runs
+
+
+def _last_good_results(results: AllResults, plan: str) -> list[tuple[str, Result]]:
+    """Return each instance that has succeeded in the plan, with its last success."""
+    return [
+        (name, instance_results.good)
+        for (results_plan, name), instance_results in results.items()
+        if results_plan == plan and instance_results.good
+    ]
 
 
 class RepositoryTroubles:
-    """What the scheduler found when it last looked at the repositories of a service."""
+    """The problems that the last periodic check has found in a service's repositories."""
 
     def __init__(self) -> None:
-        self._last = RepositoriesChecked("", {})
-        self._since: dict[tuple[bool, str], float] = {}
-        self._filling: dict[str, float] = {}
+        self._last_check = RepositoriesChecked("", {})
+        self._problem_since: dict[str, float] = {}
+        """Since when each repository with a problem has had one, by name."""
+        self._warning_since: dict[str, float] = {}
+        """Since when there has been a warning about a repository's `env-file`, by name."""
+        self._nearly_full_since: dict[str, float] = {}
+        """Since when a repository's disk has been nearly full, by name."""
         self.checked = 0.0
-        """When the last look ended; 0 before the first."""
+        """When the last check ended; 0 before the first."""
 
-    def take(self, event: RepositoriesChecked, now: float) -> list[Log]:
-        """Return what is new."""
-        before, self._last, self.checked = self._last, event, now
-        keys = [(True, name) for name in event.troubles]
-        keys += ((False, name) for name in (*event.doubts, *event.changing))
-        self._since = {key: self._since.get(key, now) for key in keys}
-        self._filling = {
-            name: self._filling.get(name, now)
-            for name, (used, free) in event.disks.items()
-            if used and DISK_USED.reached(used / (used + free), name in self._filling)
+    def take(self, check: RepositoriesChecked, now: float) -> list[Log]:
+        """Keep the result of a check, and return log lines for the changes since the last check."""
+        previous = self._last_check
+        self._last_check = check
+        self.checked = now
+        self._problem_since = {name: self._problem_since.get(name, now) for name in check.troubles}
+        self._warning_since = {
+            name: self._warning_since.get(name, now) for name in (*check.doubts, *check.changing)
         }
-        told = [
-            Log(f"the env-file of repository {name}: {event.doubts[name]}", warning=True)
-            for name in sorted(event.doubts.keys() - before.doubts.keys())
-        ]
-        for name, why in event.troubles.items():
-            if name not in before.troubles:
-                told.append(Log(f"repository {name}: {why}", warning=True))
-        mended = sorted(before.troubles.keys() - event.troubles.keys())
-        return told + [Log(f"repository {name} works again") for name in mended]
+        nearly_full_since = {}
+        for name, (used, free) in check.disks.items():
+            was_nearly_full = name in self._nearly_full_since  # then a lower threshold applies
+            if used and DISK_USED.reached(used / (used + free), was_nearly_full):
+                nearly_full_since[name] = self._nearly_full_since.get(name, now)
+        self._nearly_full_since = nearly_full_since
+        return _log_changes(previous, check)
 
     def findings(self, service: ServiceSpec) -> Iterator[Finding]:
-        """Yield the backups whose repository has a trouble, and what else is to be said."""
-        for name, why in self._last.troubles.items():
-            since, text = self._since[True, name], f"repository {name}: {why}"
-            users = [
-                (p, pod.type) for p, (pod, b) in service.backups.items() if b.repository == name
+        """Yield the messages about repositories that operators see in the service's status."""
+        yield from self._problem_findings(service)
+        yield from self._disk_findings()
+        yield from self._env_file_findings()
+
+    def _problem_findings(self, service: ServiceSpec) -> Iterator[Finding]:
+        """Yield each problem once for each backup that uses the repository, or else once alone."""
+        for name, problem in self._last_check.troubles.items():
+            since = self._problem_since[name]
+            text = f"repository {name}: {problem}"
+            affected = [
+                (plan, pod.type)
+                for plan, (pod, backup) in service.backups.items()
+                if backup.repository == name
             ]
-            for plan, owner in users:
-                at_risk = f"{plan} of {owner} is at risk: {text}"
-                yield Finding(FindingKind.AT_RISK, BackupOf(plan, owner), since, at_risk)
-            if not users:
+            for plan, pod_type in affected:
+                at_risk = f"{plan} of {pod_type} is at risk: {text}"
+                yield Finding(FindingKind.AT_RISK, BackupOf(plan, pod_type), since, at_risk)
+            if not affected:
                 yield Finding(FindingKind.OTHER_REPOSITORY, BackupOf("", name), since, text)
-        for name, since in self._filling.items():
-            used, free = (each >> 20 for each in self._last.disks[name])
-            text = f"the disk of repository {name} has {free} of {used + free} MB left"
+
+    def _disk_findings(self) -> Iterator[Finding]:
+        for name, since in self._nearly_full_since.items():
+            used_mb, free_mb = (size // _BYTES_PER_MB for size in self._last_check.disks[name])
+            text = f"the disk of repository {name} has {free_mb} of {used_mb + free_mb} MB left"
             yield Finding(FindingKind.FILLING, BackupOf("", name), since, text)
-        told = [
-            (n, f"the env-file of repository {n}: {why}") for n, why in self._last.doubts.items()
-        ]
-        for name in self._last.changing:
+
+    def _env_file_findings(self) -> Iterator[Finding]:
+        for name, warning in self._last_check.doubts.items():
+            text = f"the env-file of repository {name}: {warning}"
+            yield Finding(FindingKind.SETTINGS, BackupOf("", name), self._warning_since[name], text)
+        for name in self._last_check.changing:
             text = (
                 f"the env-file of repository {name} has {FORMER_PASSWORD}. Move that line to a safe"
                 f" place when `holdfast backup change-password {name}` has succeeded"
             )
-            told.append((name, text))
-        for name, text in told:
-            yield Finding(FindingKind.SETTINGS, BackupOf("", name), self._since[False, name], text)
+            yield Finding(FindingKind.SETTINGS, BackupOf("", name), self._warning_since[name], text)
+
+
+def _log_changes(previous: RepositoriesChecked, current: RepositoriesChecked) -> list[Log]:
+    """Return log lines for new warnings, for new problems, and for problems that have ended."""
+    lines = []
+    for name in sorted(current.doubts.keys() - previous.doubts.keys()):
+        warning = current.doubts[name]
+        lines.append(Log(f"the env-file of repository {name}: {warning}", warning=True))
+    for name, problem in current.troubles.items():
+        if name not in previous.troubles:
+            lines.append(Log(f"repository {name}: {problem}", warning=True))
+    for name in sorted(previous.troubles.keys() - current.troubles.keys()):
+        lines.append(Log(f"repository {name} works again"))
+    return lines
 
 
 def change_password(command: ChangePassword) -> str:
-    """Return the text for the journal; the change begins after that is stored. At its end the
-    command is given again, with the `result` or the `failure`. Raises Conflict."""
+    """Return the text that the journal of commands stores for a change of a repository's password.
+
+    The change happens outside the core, after that text is stored. At its end the command is sent
+    again, with a `result` or a `failure`. A `failure` raises Conflict.
+    """
     if command.failure:
         raise Conflict(command.failure)
     return command.result or f"The password of {command.target} is being changed"

@@ -1,4 +1,12 @@
-"""Lets pod instances begin with the data of backups."""
+"""Changes the records of pod instances so that they start with the data of backups.
+
+The functions here only write to the ledger (the service's records in memory). The plans then stop
+the instances, create new volumes, and launch the task that restores the backup. The previous
+volumes are kept, so that the operator can return to them. The callers have checked the restore.
+
+A `BackupSource` names the backup that an instance gets. It is stored in `Pod.replaced`, the
+description of the instance's predecessor, and `Pod.source` returns it.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -23,21 +31,25 @@ from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import backup_task
 
-UNMARKED = (Trouble.OTHER, Trouble.OUT_OF_MEMORY, Trouble.STOPPED)
-"""The ends of a restore after which its volumes may not be known as half restored."""
+_FAILURES_WITHOUT_MARK = (Trouble.OTHER, Trouble.OUT_OF_MEMORY, Trouble.STOPPED)
+"""The failure codes of a restore after which its volumes may lack the mark "half restored"."""
 
 
 def keeps_volumes(ledger: Ledger, pod: Pod, source: BackupSource) -> bool:
-    """Return whether the instance can take that backup into the volumes that it has: nothing has
-    run on them but a restore that has given up, and the next one empties them."""
+    """Return whether the backup can be restored into the instance's current volumes.
+
+    This is the case if only a failed restore has run on the volumes, and has marked them as half
+    restored. The next restore empties such volumes.
+    """
     if pod.source is None or pod.reservation is None or len(pod.tasks) != 1:
         return False
     if forbidden_restore(ledger, pod.name):
         return False
     (task,) = pod.tasks
-    failed = task.state is TaskState.FAILED and task.reached is None
-    same_task = task.name == backup_task(source.backup)
-    return same_task and failed and backup_end(task).trouble not in UNMARKED
+    if task.name != backup_task(source.backup):
+        return False
+    has_only_failed = task.state is TaskState.FAILED and task.reached is None
+    return has_only_failed and backup_end(task).trouble not in _FAILURES_WITHOUT_MARK
 
 
 def restore_pod(
@@ -48,11 +60,15 @@ def restore_pod(
     now: float,
     reason: Cause | None = None,
 ) -> str:
-    """Have an instance begin anew with the data of a backup. Its former volumes are kept."""
+    """Have one instance start again with the data of a backup. Return the reply to the operator.
+
+    `reason` is the cause that is stored with the previous volumes, if not the default one.
+    """
     if pod.replaced is None or not keeps_volumes(ledger, pod, source):
-        return begin_with(ledger, pod, source, new_id, now, reason)
-    anew = tuple(replace(task, failures=0, not_before=0.0, failed=None) for task in pod.tasks)
-    ledger.put_pod(replace(pod, tasks=anew, replaced=replace(pod.replaced, source=source)))
+        return begin_with(ledger, pod, source, new_id, now, reason)  # with new volumes
+    # Keep the volumes of the failed restore. Only name the other backup, and forget the failures.
+    tasks = tuple(replace(task, failures=0, not_before=0.0, failed=None) for task in pod.tasks)
+    ledger.put_pod(replace(pod, tasks=tasks, replaced=replace(pod.replaced, source=source)))
     return being_restored(ledger, pod.name, source)
 
 
@@ -63,57 +79,66 @@ def restore_all(
     new_id: Callable[[], str],
     now: float,
 ) -> str:
-    """Have all instances of a type begin anew: each with its own source, or the first, and the
-    others get its data from the first. All former volumes are kept.
+    """Have all instances of a pod type start again from backups. Return the reply to the operator.
+
+    `sources` has a backup for each instance, or only for the first instance. In the latter case
+    the other instances start empty, and copy the data from the first.
     """
-    first, count = f"{pod_type}-0", ledger.service.pod(pod_type).count
+    count = ledger.service.pod(pod_type).count
+    names = [f"{pod_type}-{index}" for index in range(count)]
+    first = f"{pod_type}-0"
     reason = from_backup(sources[first])
-    warnings = "".join(new_volumes.warnings(ledger, f"{pod_type}-{n}") for n in range(count))
-    for index in range(count):
-        name = f"{pod_type}-{index}"
+    warnings = "".join(new_volumes.warnings(ledger, name) for name in names)
+    for name in names:
         pod = ledger.pods.get(name)
-        ledger.changes.look_again(name)  # one without a place may be about to begin; it must wait
+        # An instance without a reservation may be about to launch. The plans must make it wait.
+        ledger.changes.look_again(name)
         if name in sources:
             assert pod is not None
             restore_pod(ledger, pod, sources[name], new_id, now, reason)
         elif pod is not None:
-            _fill_from_first(ledger, pod, reason, new_id, now)
-    restored = f"{first} is restored from backup {sources[first].snapshot}, and fills the others"
+            _restart_empty(ledger, pod, reason, new_id, now)
+
     if len(sources) == count:
-        restored = "Each is restored from its own backup"
-    text = f"all instances of {pod_type} are being stopped. {restored}{warnings}"
+        method = "Each is restored from its own backup"
+    else:
+        method = f"{first} is restored from backup {sources[first].snapshot}, and fills the others"
+    reply = f"all instances of {pod_type} are being stopped. {method}{warnings}"
     if not ledger.service.pod(pod_type).volume_paths:
-        return text
+        return reply
     return (
-        f"{text}. The former volumes are kept: `holdfast volumes list` shows them, and `holdfast"
+        f"{reply}. The former volumes are kept: `holdfast volumes list` shows them, and `holdfast"
         " volumes restore` with one of them returns to them all"
     )
 
 
-def _fill_from_first(
+def _restart_empty(
     ledger: Ledger, pod: Pod, reason: Cause, new_id: Callable[[], str], now: float
 ) -> None:
-    """Have the instance begin with empty volumes, also if it was to get a backup of its own."""
-    home = home_of(pod)
+    """Have the instance start with empty volumes, even if an earlier restore gave it a backup."""
+    home = home_of(pod)  # the host and address at which the instance served last
     if pod.reservation is not None or pod.volume_ids:
         replace_pod(ledger, pod.name, new_id, now, reason)
         pod = ledger.pods[pod.name]
     if pod.replaced is None:
         return
-    if pod.source is not None:  # what prepares empty volumes was spared for it
+    if pod.source is not None:
+        # The earlier restore skipped the tasks that prepare empty volumes. They must run after all.
         pod = replace(pod, hook=REPLACE, spared={})
     assert pod.replaced is not None
     ledger.put_pod(replace(pod, replaced=replace(pod.replaced, source=None, home=home)))
 
 
 def begin_from(ledger: Ledger, sources: Mapping[str, BackupSource]) -> None:
-    """Have instances of a new service begin with data from backups, by name.
+    """Create the records of a new service's instances that begin with backups (by instance).
 
-    What the deploy plan runs to prepare empty volumes counts as done.
+    The deploy plan's one-time tasks, which prepare empty volumes, count as done (`spared`).
     """
     for name, source in sources.items():
         pod_type, index = type_and_index(name)
         spec = ledger.service.pod(pod_type)
-        planned = planned_tasks(ledger.service, pod_type, index)
-        spared = {task: ledger.target_id for task in planned if spec.ends(task)}
-        ledger.put_pod(Pod(pod_type, index, replaced=Predecessor("", "", source), spared=spared))
+        deploy_tasks = planned_tasks(ledger.service, pod_type, index)
+        skipped_tasks = {task: ledger.target_id for task in deploy_tasks if spec.ends(task)}
+        # A new instance has no predecessor. This empty one only carries the backup.
+        predecessor = Predecessor("", "", source)
+        ledger.put_pod(Pod(pod_type, index, replaced=predecessor, spared=skipped_tasks))

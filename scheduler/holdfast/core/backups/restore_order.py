@@ -1,4 +1,17 @@
-"""Judges the command to restore a backup, before anything stops for it."""
+"""Checks the command `holdfast restore` before any instance stops.
+
+A restore stops servers and gives their instances new volumes. It should not begin unless it is
+likely to succeed. `commands/restore.py` uses `RestoreChecker` in these steps:
+
+1. `choose_backups` finds the backup for each instance.
+2. `check_feasible` checks that there is room for new volumes, waits for running backups, and has
+   each backup checked on an agent. `--force` skips this step.
+3. `on_accepted` cleans up, just before the restore is stored.
+
+A check that has no result yet raises `RestoreCheckPending`. The command then runs again from its
+start in the next step of the core. Meanwhile `protect_backups` keeps running backup tasks from
+deleting the chosen backups, which they do according to `keep` in svc.yml.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
@@ -6,11 +19,12 @@ from dataclasses import dataclass, replace
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.backups.checks import BackupChecks, Verdict
-from holdfast.core.backups.choice import Choice, ended_at, in_place
+from holdfast.core.backups.choice import Choice, in_place
 from holdfast.core.backups.deletion import being_deleted, not_listed
 from holdfast.core.backups.fit import too_small
 from holdfast.core.backups.give_way import give_way_to_restores
 from holdfast.core.backups.guardrails import require_class
+from holdfast.core.backups.point_in_time import earliest_restore_time
 from holdfast.core.backups.restore import keeps_volumes
 from holdfast.core.backups.room import must_fit_disk, new_places
 from holdfast.core.errors import CannotRestore, Conflict, NotFound
@@ -31,264 +45,377 @@ from holdfast.service.backup_fit import MB
 from holdfast.service.model import PodSpec, VolumeKind, backup_task
 
 UNCHECKED_TIME = "It was NOT checked whether that time can be reached"
+"""The warning for a point-in-time restore whose time no `restore-check` has confirmed."""
 
 REPEAT_SECONDS = 60.0
-"""A command that is told to wait keeps its backups so long: the command line repeats it."""
+"""How long the backups of a waiting command stay protected. The CLI repeats the command."""
 
 RETURN_SECONDS = 60.0
-"""So long after `snapshot: stop` a server is waited for, so that the check can run beside it."""
+"""How long a restore waits for a server to start again after a backup with `snapshot: stop`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Restore:
-    """All instances that stop, by their `names`, and the `sources` of those that get a backup."""
+    """The instances and backups that a restore command would affect."""
 
     choice: Choice
+    """The chosen backups, with their pod type and their section of svc.yml."""
     names: tuple[str, ...]
+    """All instances that stop."""
     sources: Mapping[str, BackupSource]
+    """The backups, by instance. An instance without one copies the data of the first instance."""
 
     @property
     def together(self) -> bool:
+        """Whether all instances are restored, since they hold copies of each other's data."""
         return self.choice.pod.min_serving_copies is not None
 
 
 class Waits(Exception):
-    """The restore cannot be judged yet. The text says what it waits for."""
+    """A check of the restore has no result yet. The message says what the check waits for."""
 
 
 class RestoreOrders:
-    """Applies the rules. Nothing stops for them."""
+    """Chooses the backups for a restore command, and checks that the restore can succeed."""
 
     def __init__(self, ledger: Ledger, executor: ExecutorShare, checks: BackupChecks) -> None:
-        self._checks = checks
+        self._agent_checks = checks
+        """Runs the check of a backup on an instance's agent."""
         self._ledger = ledger
+        """The service's records."""
         self._executor = executor
+        """The resources that an executor needs besides its tasks."""
 
     def chosen(self, command: RestorePod, now: float) -> Restore:
-        """Return what the command asks for. Raises CommandRefused."""
-        ledger, found, first = self._ledger, command.found, _named(command)
+        """Return the instances and backups that the command asks for, or raise CommandRefused."""
+        ledger = self._ledger
+        named = _named_backup(command)
         choice = in_place(
-            ledger.service, first, found, command.time, command.force, ledger.framework.all, now
+            ledger.service,
+            named,
+            command.found,
+            command.time,
+            command.force,
+            ledger.framework.all,
+            now,
         )
-        if why := being_deleted(ledger, (each.id for each in choice.backups.values()), now):
-            raise CannotRestore(why)
-        require_class(ledger.guardrails, ledger.service.name, choice.backups.values(), {})
+        backups = choice.backups.values()
+        if reason := being_deleted(ledger, (backup.id for backup in backups), now):
+            raise CannotRestore(reason)
+        require_class(ledger.guardrails, ledger.service.name, backups, {})  # the site's policy
+
+        # The operator confirms a restore of all instances by giving their pod type in `all`.
         spec = choice.pod
-        if command.all != (spec.type if spec.min_serving_copies is not None else ""):
-            raise Conflict(_all_or_one(spec, first))
-        sources = choice.sources()
-        for pod in (known_pod(ledger, name) for name in sources):
-            has_served = (pod.deployed or pod.hook is None) and (pod.reservation or pod.volume_ids)
-            if not command.all and pod.source is None and not has_served:
+        expected_confirmation = spec.type if spec.min_serving_copies is not None else ""
+        if command.all != expected_confirmation:
+            raise Conflict(_wrong_scope_message(spec, named))
+        restore = _restore_of(choice)
+        for name in restore.sources:
+            pod = known_pod(ledger, name)  # refuses an unknown instance
+            if not command.all and pod.source is None and not _was_deployed(pod):
                 raise CannotRestore(
                     f"{pod.name} has never been deployed completely. Repeat the command when it has"
                 )
-        for going in surplus(ledger.service, ledger.pods) if command.all else ():
-            if going.type == spec.type:
+        if command.all:
+            self._require_no_leaving_instance(spec)
+        return restore
+
+    def _require_no_leaving_instance(self, spec: PodSpec) -> None:
+        for pod in surplus(self._ledger.service, self._ledger.pods):
+            if pod.type == spec.type:
                 raise CannotRestore(
-                    f"{going.name} is being removed and still has the present data. Repeat the"
+                    f"{pod.name} is being removed and still has the present data. Repeat the"
                     " command when it has gone"
                 )
-        return _restore_of(choice)
 
     def times(self, command: AskRestoreTimes, now: float) -> str:
-        """Return to which times a backup can be restored. Raises CommandRefused or Waits."""
-        ledger, first = self._ledger, _named(command)
-        choice = in_place(ledger.service, first, command.found, "", True, ledger.framework.all, now)
-        text = f"Backup {first.id} has the data of {ended_at(first)}"
+        """Return the reply to `holdfast backup times`: to which times a backup can be restored.
+
+        Raises CommandRefused or RestoreCheckPending.
+        """
+        ledger = self._ledger
+        named = _named_backup(command)
+        choice = in_place(
+            ledger.service,
+            named,
+            command.found,
+            time="",
+            force=True,
+            installations=ledger.framework.all,
+            now=now,
+        )
+        text = f"Backup {named.id} has the data of {earliest_restore_time(named)}"
         if not choice.spec.knows_times:
             return f"{text}. It cannot be restored to any other time"
         restore = _restore_of(choice)
-        notes = self._check(restore, now) or ["`restore-check` does not report any later times"]
-        self.forget(restore)
-        return ". ".join((text, *notes))
+        reports = self._check_on_agents(restore, now)
+        if not reports:
+            reports = ["`restore-check` does not report any later times"]
+        self._forget_answers(restore)
+        return ". ".join((text, *reports))
 
     def look(self, command: RestorePod, restore: Restore, now: float) -> list[str]:
-        """Make sure that the restore can succeed; return sentences for the operator.
+        """Check that the restore can succeed, and return remarks for the operator.
 
-        Raises CommandRefused, or Waits.
+        Raises CommandRefused or RestoreCheckPending.
         """
-        notes = self._fit(command, restore)
-        self._await_backups(restore)
-        self._await_servers(restore, now)
-        return [*notes, *self._check(restore, now), *_unproven(restore.choice.pod)]
+        remarks = self._check_room(command, restore)
+        self._wait_for_running_backups(restore)
+        self._wait_for_stopped_servers(restore, now)
+        remarks += self._check_on_agents(restore, now)
+        remarks += _missing_readiness_check_warning(restore.choice.pod)
+        return remarks
 
     def hold(self, command: RestorePod, restore: Restore, now: float) -> None:
-        """The command waits. Meanwhile nothing removes its backups."""
-        waiting = WaitingRestore(restore.names, restore.sources, now + REPEAT_SECONDS)
+        """Protect the backups of a waiting command from deletion, for REPEAT_SECONDS."""
+        waiting = WaitingRestore(restore.names, restore.sources, until=now + REPEAT_SECONDS)
         self._ledger.observed.restores.waiting[command.target] = waiting
 
     def release(self, command: RestorePod) -> None:
-        """The command waits no longer."""
+        """End the protection that `protect_backups` has begun."""
         self._ledger.observed.restores.waiting.pop(command.target, None)
 
     def accept(self, command: RestorePod, restore: Restore, now: float) -> None:
-        """The restore is about to be stored. A forced one has not waited for the end of backups,
-        which must not go on for the `shutdown-delay` of their instances."""
-        self.hold(command, restore, now)
+        """End conflicting backups and forget the checks, just before the restore is stored.
+
+        A forced restore has not waited for running backups. Their tasks must be killed at once,
+        and not after the `shutdown-delay` of their instances.
+        """
+        self.hold(command, restore, now)  # only so that the next call sees this restore
         give_way_to_restores(self._ledger, now)
         self.release(command)
-        self.forget(restore)
+        self._forget_answers(restore)
 
-    def forget(self, restore: Restore) -> None:
-        """The command has its answer. One that is given again is checked again."""
+    def _forget_answers(self, restore: Restore) -> None:
+        """Forget the answers of the agents, so that a repeated command is checked again."""
         for name in restore.names:
-            self._checks.forget(name)
+            self._agent_checks.forget(name)
 
-    def _check(self, restore: Restore, now: float) -> list[str]:
-        """Have each backup checked on an agent, as far as instances run that can be asked."""
-        ledger, choice = self._ledger, restore.choice
-        pods = filter(None, map(ledger.pods.get, restore.names))
-        task = backup_task(choice.spec.name)
-        # No task starts on a volume that its stamp refuses, not even this check.
-        running = [pod.name for pod in pods if _runs(pod, task) and not pod.wrong_volumes]
-        asked = {name: source for name, source in restore.sources.items() if name in running}
-        if choice.for_all and running and not asked:
-            ((name, source),) = restore.sources.items()
-            asked = {running[0]: replace(source, instance=source.instance or name)}
+    def _check_on_agents(self, restore: Restore, now: float) -> list[str]:
+        """Have each backup checked on the agent of a running instance, and return remarks.
+
+        Raises CannotRestore if a check has failed, and RestoreCheckPending until all have ended.
+        """
+        ledger = self._ledger
+        checked = self._checkable_sources(restore)
         answers = {
-            name: self._checks.answer(name, source.backup, now, source)
-            for name, source in asked.items()
+            name: self._agent_checks.answer(name, source.backup, now, source)
+            for name, source in checked.items()
         }
         for name, answer in answers.items():
             if answer.trouble is Trouble.UNDECIDED and is_down(ledger, ledger.pods[name]):
-                del asked[name]
+                del checked[name]  # the check could not run, but the instance is down anyway
             elif answer.verdict is Verdict.NO:
-                self.forget(restore)
+                self._forget_answers(restore)
                 raise CannotRestore(
-                    f"the check of backup {asked[name].snapshot} on the agent of {name} failed:"
+                    f"the check of backup {checked[name].snapshot} on the agent of {name} failed:"
                     f" {answer.words.rstrip('.')}. {name} keeps running. Repeat the command when"
                     " that is mended, or choose another backup. --force skips the check"
                 )
         pending = [name for name, answer in answers.items() if answer.verdict is Verdict.PENDING]
         if pending:
             raise Waits(f"the backup is still being checked on the agent of {', '.join(pending)}")
-        reports = {name: answers[name].words.partition(": ")[2] for name in asked}
-        notes = [f"{name} reports: {words}" for name, words in reports.items() if words]
-        down = [name for name in restore.sources if name not in asked]
-        if down and not (choice.for_all and asked):
-            is_refused = any(ledger.pods[n].wrong_volumes for n in down if n in ledger.pods)
-            why = "no task starts on its present volume" if is_refused else "it is down"
-            notes.append(f"The backup of {', '.join(down)} was not checked first: {why}")
+        remarks = []
+        for name in checked:
+            # The task's message has the output of `restore-check` after the first colon.
+            if report := answers[name].words.partition(": ")[2]:
+                remarks.append(f"{name} reports: {report}")
+        return remarks + self._unchecked_warnings(restore, checked)
+
+    def _checkable_sources(self, restore: Restore) -> dict[str, BackupSource]:
+        """Return the backups that can be checked, by the running instance that checks each."""
+        task_name = backup_task(restore.choice.spec.name)
+        running = []
+        for name in restore.names:
+            pod = self._ledger.pods.get(name)
+            # No task, not even a check, starts on a volume that the executor found to be wrong.
+            if pod is not None and _has_running_server(pod, task_name) and not pod.wrong_volumes:
+                running.append(name)
+        checkable = {name: source for name, source in restore.sources.items() if name in running}
+        if restore.choice.for_all and running and not checkable:
+            # The only backup is for an instance that is down. Another instance can check it.
+            ((name, source),) = restore.sources.items()
+            return {running[0]: replace(source, instance=source.instance or name)}
+        return checkable
+
+    def _unchecked_warnings(
+        self, restore: Restore, checked: Mapping[str, BackupSource]
+    ) -> list[str]:
+        """Return warnings about the backups, and the point in time, that no agent has checked."""
+        pods = self._ledger.pods
+        choice = restore.choice
+        warnings = []
+        unchecked = [name for name in restore.sources if name not in checked]
+        another_has_checked = choice.for_all and bool(checked)
+        if unchecked and not another_has_checked:
+            has_wrong_volume = any(pods[name].wrong_volumes for name in unchecked if name in pods)
+            reason = "no task starts on its present volume" if has_wrong_volume else "it is down"
+            warnings.append(f"The backup of {', '.join(unchecked)} was not checked first: {reason}")
         if choice.time and not choice.spec.restore_check:
-            notes.append(f"{UNCHECKED_TIME}: backups.{choice.spec.name} has no `restore-check`")
-        elif choice.time and not asked:
-            notes.append(UNCHECKED_TIME)
-        return notes
+            warnings.append(f"{UNCHECKED_TIME}: backups.{choice.spec.name} has no `restore-check`")
+        elif choice.time and not checked:
+            warnings.append(UNCHECKED_TIME)
+        return warnings
 
-    def _fit(self, command: RestorePod, restore: Restore) -> list[str]:
-        """Refuse it unless there is room for new volumes, and the data fits into them."""
-        ledger, spec = self._ledger, restore.choice.pod
+    def _check_room(self, command: RestorePod, restore: Restore) -> list[str]:
+        """Refuse unless new volumes can be created and the data fits. Return warnings."""
+        spec = restore.choice.pod
         if spec.data_outlives_agent:
-            return self._fit_replicated(restore)
+            return self._check_room_in_storage(restore)
         if not spec.volumes:
-            return []  # each has the place that it leaves
-        places = {
-            name: pod.reservation
-            for name, source in restore.sources.items()
-            if keeps_volumes(ledger, pod := ledger.pods[name], source) and pod.reservation
-        }
-        try:
-            if moving := [name for name in restore.names if name not in places]:
-                places |= new_places(ledger, spec, moving, command.room, self._executor)
-        except CannotRestore:
-            for name, source in restore.sources.items():
-                pod = ledger.pods[name]
-                task = pod.task(backup_task(source.backup))
-                if pod.source is not None and task is not None and task.live and task.failed:
-                    raise Waits(f"{name} is trying its former restore again") from None
-            raise
-        notes = []
+            return []  # each instance can take the resources that it frees
+        return self._check_room_on_agents(command, restore)
+
+    def _check_room_on_agents(self, command: RestorePod, restore: Restore) -> list[str]:
+        """Do `_check_room` for local volumes, which need a new reservation on an agent."""
+        ledger = self._ledger
+        reservations: dict[str, Reservation] = {}
+        for name, source in restore.sources.items():
+            pod = ledger.pods[name]
+            if keeps_volumes(ledger, pod, source) and pod.reservation:
+                reservations[name] = pod.reservation
+        to_place = [name for name in restore.names if name not in reservations]
+        if to_place:
+            spec = restore.choice.pod
+            try:
+                reservations |= new_places(ledger, spec, to_place, command.room, self._executor)
+            except CannotRestore:
+                self._wait_for_retried_restores(restore)
+                raise
+        warnings = []
         for name, backup in restore.choice.backups.items():
-            sizes = {volume.path: volume.size_mb for volume in places[name].volumes}
-            notes.append(too_small(backup, sizes, _more_room(name, places[name]), enforced=False))
-            if name in moving:
-                must_fit_disk(ledger, name, backup, places[name])
-        return list(filter(None, notes))
+            reservation = reservations[name]
+            sizes = {volume.path: volume.size_mb for volume in reservation.volumes}
+            if warning := too_small(backup, sizes, _size_advice(name, reservation), enforced=False):
+                warnings.append(warning)
+            if name in to_place:
+                must_fit_disk(ledger, name, backup, reservation)
+        return warnings
 
-    def _fit_replicated(self, restore: Restore) -> list[str]:
-        """Each has the place that it leaves, and the storage needs room for the data."""
-        ledger, backups, spec = self._ledger, restore.choice.backups, restore.choice.pod
-        notes = [
-            too_small(backup, next_sizes(ledger, name, spec), _grow(name), enforced=True)
-            for name, backup in backups.items()
-        ]
-        lengths = [each.manifest.size for each in backups.values() if each.manifest]
+    def _wait_for_retried_restores(self, restore: Restore) -> None:
+        """Raise RestoreCheckPending while an instance retries an earlier restore that has failed.
+
+        When that try has failed too, its volumes can be reused, and no further room is needed.
+        """
+        for name, source in restore.sources.items():
+            pod = self._ledger.pods[name]
+            task = pod.task(backup_task(source.backup))
+            if pod.source is not None and task is not None and task.live and task.failed:
+                raise Waits(f"{name} is trying its former restore again") from None
+
+    def _check_room_in_storage(self, restore: Restore) -> list[str]:
+        """Do `_check_room` for replicated volumes (Ceph images), which need no disk on an agent."""
+        ledger = self._ledger
+        backups = restore.choice.backups
+        spec = restore.choice.pod
+        warnings = []
+        for name, backup in backups.items():
+            sizes = next_sizes(ledger, name, spec)
+            if warning := too_small(backup, sizes, _grow_advice(name), enforced=True):
+                warnings.append(warning)
+        total_bytes = sum(backup.manifest.size for backup in backups.values() if backup.manifest)
         copies = len(restore.names) if restore.choice.for_all else 1
-        if why := why_no_room(ledger, spec, copies * sum(lengths) / MB):
-            raise CannotRestore(why)
-        return list(filter(None, notes))
+        if reason := why_no_room(ledger, spec, copies * total_bytes / MB):
+            raise CannotRestore(reason)
+        return warnings
 
-    def _await_backups(self, restore: Restore) -> None:
-        """A backup would break off, or its `keep` would remove what is to be restored."""
-        ledger, spec = self._ledger, restore.choice.spec
-        plan = backup_task(spec.name)
+    def _wait_for_running_backups(self, restore: Restore) -> None:
+        """Raise RestoreCheckPending while a running backup conflicts with the restore.
+
+        The restore would interrupt the backup, or the backup's `keep` could delete a chosen backup.
+        """
+        ledger = self._ledger
+        spec = restore.choice.spec
+        plan = backup_task(spec.name)  # the plan and its task have the same name
         makers = [maker_of(name, source) for name, source in restore.sources.items()]
         for name, pod in ledger.pods.items():
             task = pod.task(plan)
             if task is None or not task.live or mode_of(pod, task, spec) is not Mode.BACK_UP:
                 continue
-            if name in restore.names and not removes(spec):
+            is_restored = name in restore.names
+            if is_restored and not removes(spec):
                 raise Waits(f"{name} is making a backup, which `holdfast plan stop {plan}` ends")
-            if name in restore.names or any(may_remove(ledger, pod, spec.name, m) for m in makers):
+            # `give_way.py` ends these backups while the command waits.
+            if is_restored or any(may_remove(ledger, pod, spec.name, maker) for maker in makers):
                 raise Waits(f"{name} is ending its backup, so that `keep` removes nothing")
 
-    def _await_servers(self, restore: Restore, now: float) -> None:
-        """One that was stopped for its backup would count as down, and get no check."""
-        ledger, spec = self._ledger, restore.choice.spec
+    def _wait_for_stopped_servers(self, restore: Restore, now: float) -> None:
+        """Raise RestoreCheckPending while a server that was stopped for its backup is not back.
+
+        Such an instance would count as down, and its backup would not be checked.
+        """
+        ledger = self._ledger
+        spec = restore.choice.spec
+        if not spec.stops:
+            return
         plan = backup_task(spec.name)
-        for name in restore.names if spec.stops else ():
-            pod, known = ledger.pods.get(name), ledger.results.get((plan, name))
-            if pod is None or known is None or pod.replaced is not None or _runs(pod, plan):
+        for name in restore.names:
+            pod = ledger.pods.get(name)
+            results = ledger.results.get((plan, name))
+            if pod is None or results is None:
+                continue
+            if pod.replaced is not None or _has_running_server(pod, plan):
                 continue
             if any(task.failures and not task.run for task in pod.tasks):
-                continue  # it has started since, and failed
-            begun = (each for each in known.results if each.began)
-            if any(now < (each.ended or now) + RETURN_SECONDS for each in begun):
-                raise Waits(f"{name} was stopped for its backup, and has not started again")
+                continue  # the server has started since the backup, and has failed
+            for result in results.results:
+                if result.began and now < (result.ended or now) + RETURN_SECONDS:
+                    raise Waits(f"{name} was stopped for its backup, and has not started again")
 
 
-def _named(command: RestorePod | AskRestoreTimes) -> Backup:
-    backup = command.found.with_id(command.target)
+def _named_backup(command: RestorePod | AskRestoreTimes) -> Backup:
+    """Return the backup whose id the operator has typed, or raise NotFound."""
+    listing = command.found
+    backup = listing.with_id(command.target)
     if backup is None:
-        raise NotFound(not_listed(command.found, command.target))
+        raise NotFound(not_listed(listing, command.target))
     return backup
 
 
 def _restore_of(choice: Choice) -> Restore:
-    spec, sources = choice.pod, choice.sources()
-    everyone = (f"{spec.type}-{index}" for index in range(spec.count))
-    return Restore(choice, tuple(sources if spec.min_serving_copies is None else everyone), sources)
+    """Add to the chosen backups which instances must stop."""
+    spec = choice.pod
+    sources = choice.sources()
+    if spec.min_serving_copies is None:
+        return Restore(choice, tuple(sources), sources)
+    all_names = tuple(f"{spec.type}-{index}" for index in range(spec.count))
+    return Restore(choice, all_names, sources)
 
 
-def _more_room(name: str, place: Reservation) -> str:
-    """Return how the instance gets larger volumes. A whole disk cannot grow."""
-    if all(volume.kind is VolumeKind.MOUNT for volume in place.volumes):
+def _was_deployed(pod: Pod) -> bool:
+    """Return whether the instance has resources, and no first-time preparation is outstanding."""
+    is_prepared = bool(pod.deployed) or pod.hook is None
+    return is_prepared and bool(pod.reservation or pod.volume_ids)
+
+
+def _size_advice(name: str, reservation: Reservation) -> str:
+    """Return how the instance gets larger volumes. A MOUNT volume is a disk, and cannot grow."""
+    if all(volume.kind is VolumeKind.MOUNT for volume in reservation.volumes):
         return "Raise `size` in svc.yml, so that it gets a larger disk, or add --force"
-    return _grow(name)
+    return _grow_advice(name)
 
 
-def _grow(name: str) -> str:
+def _grow_advice(name: str) -> str:
     return f"Make room with `holdfast volumes grow {name} SIZE`, or add --force"
 
 
-def _unproven(spec: PodSpec) -> list[str]:
-    """Return a note if servers count as ready as soon as they run."""
-    vital = (task for task in spec.tasks if task.name in spec.vital_tasks)
-    names = [task.name for task in vital if task.readiness_check is None]
+def _missing_readiness_check_warning(spec: PodSpec) -> list[str]:
+    """Return a warning if a server counts as ready as soon as it runs, whatever its data is."""
+    servers = (task for task in spec.tasks if task.name in spec.vital_tasks)
+    names = [task.name for task in servers if task.readiness_check is None]
     if not names or not spec.volume_paths:
         return []
     return [f"Check yourself that {', '.join(names)} works on the data: it has no readiness check"]
 
 
-def _runs(pod: Pod, backup: str) -> bool:
-    """Return whether a restore would take something down, ready or not."""
-    others = (task for task in pod.tasks if task.name != backup and not task.paused)
-    return any(task.state is TaskState.RUNNING for task in others)
+def _has_running_server(pod: Pod, backup_task_name: str) -> bool:
+    """Return whether an unpaused task other than the backup's task runs, ready or not."""
+    servers = (task for task in pod.tasks if task.name != backup_task_name and not task.paused)
+    return any(task.state is TaskState.RUNNING for task in servers)
 
 
-def _all_or_one(pod: PodSpec, backup: Backup) -> str:
-    """Return why the instances must be restored together, or one by one."""
+def _wrong_scope_message(pod: PodSpec, backup: Backup) -> str:
+    """Return the refusal that says that the instances are restored one by one, or all together."""
     if pod.min_serving_copies is None:
         return (
             f"Each instance of {pod.type} has data of its own, so each is restored alone. Nothing"

@@ -1,4 +1,10 @@
-"""Notes what restores have brought back, for the log, the status and the conditions."""
+"""Remembers how the last restore of each instance has ended, for the log and the status.
+
+A restore can succeed with *caveats*: warnings, as bit flags, such as "nothing was restored" or "the
+data was saved under another host name". The restore runs in the backup's task, whose record is
+replaced by the task's next launch. So the result is copied to `ledger.observed`, which is not
+stored. It stays there until the instance leaves its reservation.
+"""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
@@ -14,52 +20,74 @@ from holdfast.mesos.messages import TaskState
 from holdfast.service.hostnames import has_agents_hostname
 
 
-def note_results(ledger: Ledger, changed: Iterable[str]) -> Iterator[Log]:
-    """Update the results of the changed instances, and yield a line for each new result.
-
-    The next launch of a backup's task replaces its record. So the result is remembered until the
-    instance leaves its reservation.
-    """
-    restores = ledger.observed.restores
-    for name in changed:
-        pod, known = ledger.pods.get(name), restores.results.get(name)
-        place = pod.reservation.resource_id if pod and pod.reservation else ""
-        if known is not None and known.resource_id != place:
+def note_results(ledger: Ledger, changed_names: Iterable[str]) -> Iterator[Log]:
+    """Update the results of the changed instances, and yield a log line for each new result."""
+    restores = ledger.observed.restores  # its `results` are an immutable map
+    for name in changed_names:
+        pod = ledger.pods.get(name)
+        previous = restores.results.get(name)
+        reservation_id = pod.reservation.resource_id if pod and pod.reservation else ""
+        if previous is not None and previous.resource_id != reservation_id:
             restores.results = restores.results.delete(name)
-            known = None
-        if pod is None or not place:
+            previous = None
+        if pod is None or not reservation_id:
             continue
-        if known is not None:
-            restores.results = restores.results.set(name, _current(ledger, pod, known))
+        if previous is not None:  # the instance's host name may have changed
+            restores.results = restores.results.set(name, _with_current_text(ledger, pod, previous))
         for task in pod.tasks:
+            # A backup's task has a `run` for all its other work: backups, tests and checks.
             is_restore = task.name in ledger.service.backups and not task.run
-            if is_restore and task.state is TaskState.FINISHED:
-                result = _current(ledger, pod, _reported(task, place))
-                restores.results = restores.results.set(name, result)
-                if result != known and name in ledger.index.restoring:
-                    yield Log(result.text, warning=bool(result.caveats))
+            if not is_restore or task.state is not TaskState.FINISHED:
+                continue
+            result = _with_current_text(ledger, pod, _reported_result(task, reservation_id))
+            restores.results = restores.results.set(name, result)
+            if result != previous and name in ledger.index.restoring:
+                yield Log(result.text, warning=bool(result.caveats))
 
 
-def _reported(task: Task, resource_id: str) -> RestoreResult:
-    """Return the result without a text, as the task has reported it."""
+def _reported_result(task: Task, reservation_id: str) -> RestoreResult:
+    """Return the result as the finished task has reported it, still without a text."""
     end = backup_end(task)
     details = end.words if end.caveats else end.words.partition(": ")[2]
-    return RestoreResult(task.name, resource_id, task.since, end.caveats, "", end.caveats, details)
+    return RestoreResult(
+        task=task.name,
+        resource_id=reservation_id,
+        at=task.since,
+        caveats=end.caveats,
+        text="",
+        reported_caveats=end.caveats,
+        details=details,
+    )
 
 
-def _current(ledger: Ledger, pod: Pod, result: RestoreResult) -> RestoreResult:
-    """Return the result with its text, for the host name that the instance has now."""
-    caveats, details = result.reported_caveats, result.details
-    found = HOSTNAME_WORDS.search(details) if caveats & Caveat.OTHER_HOSTNAME else None
-    if found is not None and pod.tasks and pod.reservation is not None:
-        spec = ledger.spec_of(pod)
-        own = spec.hostname(pod.index)
-        of_agent = pod.reservation.hostname if has_agents_hostname(spec) else ""
-        if found["former"] in (own, of_agent):
-            caveats -= Caveat.OTHER_HOSTNAME
-            details = details.replace(found[0], "").removeprefix(". ")
-        elif own:
-            details = details.replace(found[0], of_hostnames(found["former"], own).words)
+def _with_current_text(ledger: Ledger, pod: Pod, result: RestoreResult) -> RestoreResult:
+    """Return the result with the caveats that still apply, and with its text for operators."""
+    caveats, details = _for_current_hostname(ledger, pod, result.reported_caveats, result.details)
     outcome = "was NOT restored" if caveats & Caveat.RESTORED_NOTHING else "was restored"
-    text = ". ".join(filter(None, (f"{pod.name} {outcome}", warning_words(caveats, details))))
+    text = f"{pod.name} {outcome}"
+    if warnings := warning_words(caveats, details):
+        text += f". {warnings}"
     return replace(result, caveats=caveats, text=text)
+
+
+def _for_current_hostname(ledger: Ledger, pod: Pod, caveats: int, details: str) -> tuple[int, str]:
+    """Return the caveats and their details, corrected for the instance's current host name.
+
+    The warning about another host name ends when the instance has the backup's host name.
+    """
+    if not caveats & Caveat.OTHER_HOSTNAME:
+        return caveats, details
+    match = HOSTNAME_WORDS.search(details)
+    if match is None or not pod.tasks or pod.reservation is None:
+        return caveats, details
+    warning = match[0]
+    hostname_of_backup = match["former"]
+    spec = ledger.spec_of(pod)
+    configured_hostname = spec.hostname(pod.index)
+    agent_hostname = pod.reservation.hostname if has_agents_hostname(spec) else ""
+    if hostname_of_backup in (configured_hostname, agent_hostname):
+        return caveats - Caveat.OTHER_HOSTNAME, details.replace(warning, "").removeprefix(". ")
+    if configured_hostname:
+        current_warning = of_hostnames(hostname_of_backup, configured_hostname).words
+        return caveats, details.replace(warning, current_warning)
+    return caveats, details

@@ -1,4 +1,10 @@
-"""Finds out whether instances that are restored will get new places, by placing them on trial."""
+"""Checks before a restore that the agents have room for the new volumes.
+
+A restore keeps the previous volumes, so each instance needs its disk space a second time. Its CPUs,
+memory and ports become free when it stops. To find out whether that works, this module places the
+instances in a simulation, on the free resources that the master has reported (`Room`). Nothing is
+reserved. Without this check, a server could stop and then wait for an offer forever.
+"""
 
 from collections.abc import Mapping, Sequence
 from itertools import count
@@ -20,65 +26,79 @@ from holdfast.mesos.room import Room
 from holdfast.service.backup_fit import MB
 from holdfast.service.model import PodSpec, VolumeKind
 
-SHOWN_AGENTS = 3
+MAX_SHOWN_AGENTS = 3
+"""For how many agents a refusal says why the instance does not fit there."""
 
-FORCE = "With --force the instances stop now, and wait until there is room"
+FORCE_HINT = "With --force the instances stop now, and wait until there is room"
+"""The last sentence of a refusal."""
 
 
 def new_places(
     ledger: Ledger, spec: PodSpec, names: Sequence[str], room: Room, executor: ExecutorShare
 ) -> dict[str, Reservation]:
-    """Return places that the instances can get when they have left their own; their volumes stay.
+    """Return a reservation that each instance could get after it has stopped, by name.
 
-    Raises CannotRestore unless it is known that there are enough.
+    Raise CannotRestore unless it is known that all instances fit.
     """
-    trial = _Trial(ledger, spec, names, room, executor)
-    # Those that can stay come first, and then the largest: others could take their room.
-    moving = [name for name in names if not trial.place(name, at_home=True)]
-    moving.sort(key=lambda name: -_disk(trial.specs[name]))
-    left = [name for name in moving if not trial.place(name, at_home=False)]
-    if not left:
-        return trial.places
+    simulation = _PlacementSimulation(ledger, spec, names, room, executor)
+    # First place the instances that can stay on their agents, and then the largest. Otherwise other
+    # instances could take their room.
+    moving = [name for name in names if not simulation.try_place(name, same_agent=True)]
+    moving.sort(key=lambda name: -_disk_mb(simulation.specs[name]))
+    unplaced = [name for name in moving if not simulation.try_place(name, same_agent=False)]
+    if not unplaced:
+        return simulation.reservations
     if room.unknown:
         raise CannotRestore(
             f"it is not known whether the agents have room for new volumes: {room.unknown}. Repeat"
-            f" the command later. {FORCE}"
+            f" the command later. {FORCE_HINT}"
         )
-    name = left[0]
-    said = [f"{host}: {why}" for host, why in trial.refusals[name].items()][:SHOWN_AGENTS]
+    name = unplaced[0]
+    refusals = [f"{host}: {refusal}" for host, refusal in simulation.refusals[name].items()]
+    reasons = "; ".join(refusals[:MAX_SHOWN_AGENTS]) or "there is no agent"
     raise CannotRestore(
-        f"the present volumes are kept, so {name} needs {_disk(trial.specs[name])} MB of disk"
-        f" again. The agents have room for {len(trial.places)} of {len(names)}"
-        f" ({'; '.join(said) or 'there is no agent'}). Add agents, or destroy retired volumes whose"
-        f" data you can do without: `holdfast volumes list` shows them. {FORCE}"
+        f"the present volumes are kept, so {name} needs {_disk_mb(simulation.specs[name])} MB of"
+        f" disk again. The agents have room for {len(simulation.reservations)} of {len(names)}"
+        f" ({reasons}). Add agents, or destroy retired volumes whose"
+        f" data you can do without: `holdfast volumes list` shows them. {FORCE_HINT}"
     )
 
 
-def must_fit_disk(ledger: Ledger, name: str, backup: Backup, place: Reservation) -> None:
-    """Raise CannotRestore if the files of the backup return to a disk that was measured to have
-    less room. Mesos does not count what others write there."""
-    made, held = backup.manifest, ledger.pods[name].reservation
-    if made is None or made.method != FILES or held is None or held.agent_id != place.agent_id:
+def must_fit_disk(ledger: Ledger, name: str, backup: Backup, planned: Reservation) -> None:
+    """Raise CannotRestore if the agent's disk has less measured free space than the backup needs.
+
+    Mesos counts only reservations, not what other programs write to the disk. The executor measures
+    the disk of the current volumes. So this check works only if the `planned` volumes are on the
+    same root disk, and if the backup is an archive of files, whose restored size is known.
+    """
+    manifest = backup.manifest
+    current = ledger.pods[name].reservation
+    if manifest is None or manifest.method != FILES:
         return
-    if any(volume.kind is not VolumeKind.ROOT for volume in (*held.volumes, *place.volumes)):
+    if current is None or current.agent_id != planned.agent_id:
         return
-    for volume in held.volumes:
-        use = ledger.observed.used.get(volume.id)
-        # With a quota of XFS, the numbers are those of the volume and not of the disk.
-        if use is not None and use.disk > volume.size_mb + 1 and use.free * MB < made.size:
+    if any(volume.kind is not VolumeKind.ROOT for volume in (*current.volumes, *planned.volumes)):
+        return
+    for volume in current.volumes:
+        usage = ledger.observed.used.get(volume.id)
+        if usage is None:
+            continue
+        # With an XFS quota, the executor measures the volume and not the disk.
+        is_of_entire_disk = usage.disk > volume.size_mb + 1
+        if is_of_entire_disk and usage.free * MB < manifest.size:
             raise CannotRestore(
-                f"backup {backup.id} has {made.size / MB:.0f} MB, and the disk of {held.hostname}"
-                f" only {use.free:.0f} MB free. Make room there, and repeat the command when"
-                " `holdfast volumes list` shows it. --force tries all the same"
+                f"backup {backup.id} has {manifest.size / MB:.0f} MB, and the disk of"
+                f" {current.hostname} only {usage.free:.0f} MB free. Make room there, and repeat"
+                " the command when `holdfast volumes list` shows it. --force tries all the same"
             )
 
 
-def _disk(spec: PodSpec) -> int:
+def _disk_mb(spec: PodSpec) -> int:
     return sum(volume.size_mb for volume in spec.volumes)
 
 
-class _Trial:
-    """The agents, counted down while instances are placed. The ledger is only read."""
+class _PlacementSimulation:
+    """A copy of the agents' free resources, on which instances are placed. It changes no record."""
 
     def __init__(
         self,
@@ -92,54 +112,81 @@ class _Trial:
         self._owner = Owner(
             ledger.service, ledger.framework_id or "", executor, guardrails=ledger.guardrails
         )
+        """The service in whose name the resources would be reserved."""
         self._pools = [AgentPool([offer]) for offer in room.agents]
-        self._ids = map(str, count())
-        self._held: Mapping[str, Reservation] = {
+        """The remaining free resources of each agent."""
+        self._dummy_ids = map(str, count())
+        """Ids for the simulated reservations."""
+        self._current: Mapping[str, Reservation] = {
             name: pod.reservation
             for name, pod in ledger.pods.items()
             if pod.type == spec.type and pod.reservation is not None
         }
-        self._peers = Peers(self._held).without(*names)
-        self.specs = {name: self._grown(ledger.sized(spec, name), name) for name in names}
-        self.places: dict[str, Reservation] = {}
+        """The current reservation of each instance of the pod type."""
+        self._peers = Peers(self._current).without(*names)
+        """The locations of the other and the already placed instances, for placement rules."""
+        self.specs = {
+            name: self._with_current_sizes(ledger.sized(spec, name), name) for name in names
+        }
+        """The spec of each instance to place, with the volume sizes that it would get."""
+        self.reservations: dict[str, Reservation] = {}
+        """The simulated reservation of each instance that has been placed."""
         self.refusals: dict[str, dict[str, Refusal]] = {name: {} for name in names}
-        on_agent = {pool.agent_id: pool for pool in self._pools}
-        for name in names:
-            pod = ledger.pods.get(name)
-            if pod is not None and pod.reservation is None and pod.home is not None:
-                # It has just left its place for another restore, and may still be stopping there.
-                left = former_data(ledger.retired.values(), (), name)
-                pod = left.former if left is not None else pod
-            if (
-                pod
-                and (held := pod.reservation)
-                and (pool := on_agent.get(held.agent_id)) is not None
-            ):
-                # No offer has shown yet what was reserved with a launch, but its tasks use it.
-                runs = any(task.running for task in pod.tasks)
-                free = pool.free(held.pre_reserved_role)
-                free.give_back(held.settled().certain if runs else held.certain)
-                pool.leave(free)
+        """Why an instance does not fit on an agent, by instance and then by host name."""
 
-    def _grown(self, spec: PodSpec, name: str) -> PodSpec:
-        volumes = self._held[name].volumes if name in self._held else ()
+        pool_by_agent = {pool.agent_id: pool for pool in self._pools}
+        for name in names:
+            self._free_resources_of(name, pool_by_agent)
+
+    def _free_resources_of(self, name: str, pool_by_agent: Mapping[str, AgentPool]) -> None:
+        """Add the resources that the instance frees by stopping to the pool of its agent."""
+        ledger = self._ledger
+        pod = ledger.pods.get(name)
+        if pod is not None and pod.reservation is None and pod.home is not None:
+            # The instance has just left its reservation for another restore. Its tasks may still be
+            # stopping there, so use its record from before that restore.
+            retired = former_data(ledger.retired.values(), (), name)
+            if retired is not None:
+                pod = retired.former
+        if pod is None or pod.reservation is None:
+            return
+        reservation = pod.reservation
+        pool = pool_by_agent.get(reservation.agent_id)
+        if pool is None:
+            return
+        free = pool.free(reservation.pre_reserved_role)
+        if any(task.running for task in pod.tasks):
+            # No offer may have confirmed the resources yet, but running tasks prove them.
+            reservation = reservation.settled()
+        free.give_back(reservation.certain)
+        pool.leave(free)  # makes `free` the pool's remaining resources
+
+    def _with_current_sizes(self, spec: PodSpec, name: str) -> PodSpec:
+        """Return the spec with volumes at least as large as the instance's current ones."""
+        volumes = self._current[name].volumes if name in self._current else ()
         return spec.at_least({volume.path: int(volume.size_mb) for volume in volumes})
 
-    def place(self, name: str, at_home: bool) -> bool:
-        """Give the instance a place on its former agent, or on any; return whether it has one."""
-        ledger, pod = self._ledger, self._ledger.pods.get(name)
+    def try_place(self, name: str, same_agent: bool) -> bool:
+        """Place the instance on the first agent where it fits, and return whether there is one.
+
+        With `same_agent`, try only the host on which the instance served last.
+        """
+        ledger = self._ledger
+        pod = ledger.pods.get(name)
         home = home_of(pod) if pod is not None else None
-        held = self._held.get(name)
+        current = self._current.get(name)
+        spec = self.specs[name]
         for pool in self._pools:
-            if at_home and (home is None or home.hostname != pool.hostname):
+            if same_agent and (home is None or home.hostname != pool.hostname):
                 continue
-            region = ledger.service.region or (held or pool).region
-            found = closed(ledger, pool.hostname) or place(
-                self._owner, self.specs[name], name, pool, self._peers, region, self._ids.__next__
+            region = ledger.service.region or (current or pool).region
+            # A host that is closed to new instances, as for maintenance, gives a refusal.
+            outcome = closed(ledger, pool.hostname) or place(
+                self._owner, spec, name, pool, self._peers, region, self._dummy_ids.__next__
             )
-            if isinstance(found, Placement):
-                self.places[name] = found.reservation
-                self._peers.add(name, found.reservation)
+            if isinstance(outcome, Placement):
+                self.reservations[name] = outcome.reservation
+                self._peers.add(name, outcome.reservation)
                 return True
-            self.refusals[name][pool.hostname] = found
+            self.refusals[name][pool.hostname] = outcome
         return False

@@ -1,4 +1,13 @@
-"""Reads and writes the records of the runs of one plan, `backup-NAME` or `verify-NAME`."""
+"""Reads and writes the records of one backup plan, and says which instances can take their turn.
+
+Each section of `backups` in svc.yml has two plans: `backup-NAME` makes backups, and `verify-NAME`
+makes test restores. Both launch the same task. A *run* is one execution of such a plan. In a run,
+each pod instance gets a *turn*, in which it makes a *try* that ends with a result.
+
+The ledger (the service's records in memory) has a log of the plan's runs, and the results of each
+instance. A run is *closed* when it gives no more turns. Its field `rest` is then the result code of
+all instances that have no result of their own. The stored field `words` is a result's message.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -19,161 +28,242 @@ from holdfast.service.instance_names import names_of
 from holdfast.service.model import backup_task
 
 
-class Obstacle(NamedTuple):
-    """Why an instance cannot take its turn. One that `ends` has a deadline of its own."""
+class TurnObstacle(NamedTuple):
+    """The reason why an instance cannot take its turn."""
 
     code: ResultCode
-    words: str
-    ends: bool = False
+    """The instance's result if the run stops waiting for it: BUSY or DOWN."""
+    message: str
+    has_own_deadline: bool = False
+    """Whether the obstacle is sure to end. The run then waits without a time limit."""
 
 
 class RunBook:
-    """The runs of a plan, and what svc.yml says of them."""
+    """The access to one plan's runs and results, together with the plan's settings from svc.yml."""
 
     def __init__(self, ledger: Ledger, plan: str) -> None:
-        self.ledger, self.plan = ledger, plan
+        self.ledger = ledger
+        self.plan = plan
+        """The plan's name: `backup-NAME` or `verify-NAME`."""
         self.task = backup_task(plan.partition("-")[2])
-        self.pod, self.backup = ledger.service.backups[self.task]
+        """The name of the task that both plans launch: `backup-NAME`."""
+        pod_spec, backup_spec = ledger.service.backups[self.task]
+        self.pod = pod_spec
+        """The pod type that is backed up."""
+        self.backup = backup_spec
+        """The section of `backups` in svc.yml."""
         self.verifies = plan != self.task
+        """Whether the plan makes test restores, and not backups."""
         self.stops = self.backup.stops and not self.verifies
+        """Whether an instance's server is stopped during its try (`snapshot: stop`)."""
         self.timeout = limits.timeout(self.backup, self.stops)
+        """The time limit of one try, in seconds."""
         self._names = names_of(self.pod.type, self.pod.count)
-        self._recorded: tuple[object, list[InstanceResults]] = None, []
+        """The instances that svc.yml asks for."""
+        self._cached_results: list[InstanceResults] = []
+        """The last return value of `all_results`."""
+        self._cache_source: object = None
+        """The ledger's immutable map of results from which that value was computed."""
 
     @property
     def log(self) -> RunLog:
+        """The plan's recent runs, and the state of its schedule."""
         return self.ledger.runs[self.plan]
 
     @property
     def orders(self) -> PlanOverrides:
+        """The stored number and parameters of the latest run, and whether the plan is paused."""
         return self.ledger.orders.get(self.plan, PlanOverrides(self.plan, interrupted=True))
 
     @property
     def is_paused(self) -> bool:
-        """Whether the latest run gives no turns for now."""
-        orders = self.orders
-        return orders.interrupted or bool(orders.phases)
+        """Whether the plan or one of its phases is paused, so that no turns are given."""
+        overrides = self.orders
+        return overrides.interrupted or bool(overrides.phases)
 
     @property
     def is_scheduled(self) -> bool:
+        """Whether svc.yml has the plan run automatically."""
         return bool(self.backup.verify_every if self.verifies else self.backup.schedule)
 
     def names(self, run: Run | None = None) -> Sequence[str]:
-        """Return the instances that svc.yml asks for; with a `run`, those that are in it."""
-        if run is not None and run.only:
+        """Return the instances that svc.yml asks for. With a `run`, only those in the run."""
+        if run is None:
+            return self._names
+        if run.only:
             return [run.only] if run.only in self._names else []
-        return self._names[: run.count if run is not None else None]
+        return self._names[: run.count]
 
     def recorded(self) -> Sequence[InstanceResults]:
-        """Return the results of those of `names` that have any."""
-        if self._recorded[0] is not (results := self.ledger.results):
-            own = {known.instance: known for known in results.values() if known.plan == self.plan}
-            self._recorded = results, [own[name] for name in self._names if name in own]
-        return self._recorded[1]
+        """Return the results of each instance that svc.yml asks for and that has any."""
+        results_of_all_plans = self.ledger.results
+        if self._cache_source is not results_of_all_plans:
+            by_name = {
+                results.instance: results
+                for results in results_of_all_plans.values()
+                if results.plan == self.plan
+            }
+            self._cached_results = [by_name[name] for name in self._names if name in by_name]
+            self._cache_source = results_of_all_plans
+        return self._cached_results
 
     def known(self, name: str) -> InstanceResults:
+        """Return the instance's results in this plan. They are empty if it has none."""
         return self.ledger.results.get((self.plan, name)) or InstanceResults(self.plan, name)
 
-    def put(self, known: InstanceResults, result: Result) -> None:
-        """Store the results of an instance with this one."""
-        others = (each for each in known.results if each.run != result.run)
-        ordered = sorted((*others, result), key=lambda each: each.run)
-        running = [each for each in ordered[:-HISTORY] if each.code is ResultCode.RUNNING]
-        self.ledger.put_results(replace(known, results=(*running, *ordered[-HISTORY:])))
+    def put(self, results: InstanceResults, result: Result) -> None:
+        """Store an instance's `results`, with `result` as its only result for that run.
+
+        Only the results of the latest runs are kept, and any result that is still running.
+        """
+        others = (other for other in results.results if other.run != result.run)
+        oldest_first = sorted((*others, result), key=lambda other: other.run)
+        old_but_running = [old for old in oldest_first[:-HISTORY] if old.code is ResultCode.RUNNING]
+        kept = (*old_but_running, *oldest_first[-HISTORY:])
+        self.ledger.put_results(replace(results, results=kept))
 
     def put_run(self, run: Run) -> None:
-        others = (each for each in self.log.runs if each.number != run.number)
-        ordered = sorted((*others, run), key=lambda each: each.number)
-        open_ = [each for each in ordered[:-HISTORY] if not each.ended]
-        self.ledger.put_runs(replace(self.log, runs=(*open_, *ordered[-HISTORY:])))
+        """Store a new or changed run. Only the latest runs are kept, and any that has not ended."""
+        others = (other for other in self.log.runs if other.number != run.number)
+        oldest_first = sorted((*others, run), key=lambda other: other.number)
+        old_but_open = [old for old in oldest_first[:-HISTORY] if not old.ended]
+        self.ledger.put_runs(replace(self.log, runs=(*old_but_open, *oldest_first[-HISTORY:])))
 
     def memory_mb(self, name: str) -> float:
-        """Return the memory that the tasks of the instance share, as it was launched."""
+        """Return the memory that the instance's tasks share, as the instance was launched."""
         pod = self.ledger.pods.get(name)
         spec = self.ledger.spec_of(pod) if pod is not None and pod.tasks else self.pod
-        return sum(each.memory_mb for each in spec.reserved_sets)
+        return sum(resource_set.memory_mb for resource_set in spec.reserved_sets)
 
     def lacks_memory(self, name: str) -> bool:
-        """Return whether a try ran out of the memory that the instance still has."""
-        killed_at = self.known(name).killed_at_mb
-        return bool(killed_at) and killed_at == self.memory_mb(name)
+        """Return whether a try ran out of memory, and the instance still has the same memory."""
+        killed_at_mb = self.known(name).killed_at_mb
+        return bool(killed_at_mb) and killed_at_mb == self.memory_mb(name)
 
-    def why_forbidden(self, name: str) -> str:
-        """Return why the operator's policy gives the instance no turn; "" if it does."""
+    def why_forbidden(self, name: str) -> str | None:
+        """Return why the site's policy forbids the instance's backup or test restore."""
         if self.verifies:
-            return str(forbidden_restore(self.ledger, name) or "")
-        return str(forbidden_backup(self.ledger, name, self.task) or "")
+            breach = forbidden_restore(self.ledger, name)
+        else:
+            breach = forbidden_backup(self.ledger, name, self.task)
+        return str(breach) if breach else None
 
-    def why_all_forbidden(self) -> str:
-        """Return why it gives no instance a turn; "" if it does."""
-        names = self.names() if self.ledger.guardrails.applies else []
-        return self.why_forbidden(names[0]) if names and all(map(self.why_forbidden, names)) else ""
+    def why_all_forbidden(self) -> str | None:
+        """Return the first instance's reason if the site's policy forbids every instance's turn."""
+        if not self.ledger.guardrails.applies:
+            return None
+        names = self.names()
+        if names and all(self.why_forbidden(name) for name in names):
+            return self.why_forbidden(names[0])
+        return None
 
-    def why_erases(self, names: Sequence[str]) -> str:
-        """Return which files the stop of these instances for the backup would erase; "" if none."""
-        pods = filter(None, map(self.ledger.pods.get, names if self.stops else ()))
-        return next(filter(None, (why_stop_erases(self.ledger, pod) for pod in pods)), "")
+    def why_erases(self, names: Sequence[str]) -> str | None:
+        """Return which files outside volumes would be lost if these instances stop for a backup."""
+        if not self.stops:
+            return None
+        for name in names:
+            pod = self.ledger.pods.get(name)
+            if pod is None:
+                continue
+            if reason := why_stop_erases(self.ledger, pod):
+                return reason
+        return None
 
-    def why_down(self, name: str) -> str:
-        """Return why the instance has nothing to back up, or cannot; "" if it serves."""
-        ledger, pod = self.ledger, self.ledger.pods.get(name)
-        but = [] if self.task in ledger.paused.get(name, ()) else [Activity.PAUSE]
-        if why := obstacle(ledger, Activity.BACKUP, name, REFUSE, but=but):
-            return why
+    def why_down(self, name: str) -> str | None:
+        """Return why the instance has nothing to back up, or cannot run the backup's task."""
+        ledger = self.ledger
+        pod = ledger.pods.get(name)
+        # A pause matters only if it includes the backup's task.
+        is_task_paused = self.task in ledger.paused.get(name, ())
+        ignored = [] if is_task_paused else [Activity.PAUSE]
+        if conflict := obstacle(ledger, Activity.BACKUP, name, REFUSE, but=ignored):
+            return conflict
         if pod is None or not pod.tasks or is_down(ledger, pod):
             return "it does not serve"
         if all(task.name != self.task for task in ledger.spec_of(pod).tasks):
             return f"the update that adds {self.task} has not reached it"
-        return ""
+        return None
 
     def is_asked_for(self, name: str, run: Run) -> bool:
-        """Return whether an operator wants the instance tried in the run: the run was ordered,
-        or the schedule has superseded an ordered one before the instance got its turn."""
-        last = self.known(name).last
-        return not run.scheduled or any(
-            not each.scheduled and each.rest is ResultCode.SUPERSEDED and each.covers(name)
-            for each in self.log.runs
-            if last is None or each.number > last.run
-        )
+        """Return whether an operator, and not only the schedule, wants the instance's try.
 
-    def obstacle(self, name: str, run: Run, now: float) -> Obstacle | None:
-        """Return why the instance cannot take its turn in the run."""
-        ledger, known = self.ledger, self.known(name)
-        if (running := known.running) is not None:
-            return Obstacle(ResultCode.BUSY, f"it is still busy with run {running.run}", True)
+        That is also so in a scheduled run that has superseded an operator's run before the instance
+        got its turn.
+        """
+        if not run.scheduled:
+            return True
+        last_try = self.known(name).last
+        for logged_run in self.log.runs:
+            if last_try is not None and logged_run.number <= last_try.run:
+                continue
+            was_superseded = logged_run.rest is ResultCode.SUPERSEDED
+            if not logged_run.scheduled and was_superseded and logged_run.covers(name):
+                return True
+        return False
+
+    def obstacle(self, name: str, run: Run, now: float) -> TurnObstacle | None:
+        """Return why the instance cannot take its turn in the run, or None if it can."""
+        ledger = self.ledger
+        results = self.known(name)
+        if reason := self._why_other_backup_work_conflicts(name, results):
+            return TurnObstacle(ResultCode.BUSY, reason, has_own_deadline=True)
+        if reason := self.why_down(name):
+            return TurnObstacle(ResultCode.DOWN, reason)
+        task = ledger.pods[name].task(self.task)
+        if task is not None and not task.dead:
+            reason = f"its last {self.task} was killed, and has not ended"
+            return TurnObstacle(ResultCode.BUSY, reason)
+        # Wait for other operations on the instance, such as a move. Switchovers and drills only
+        # delay a server's stop, which is checked when the server is about to stop.
+        activities = (Activity.BACKUP, Activity.BACKUP_STOP) if self.stops else (Activity.BACKUP,)
+        for activity in activities:
+            if reason := obstacle(ledger, activity, name, WAIT, but=OF_PEERS):
+                return TurnObstacle(ResultCode.BUSY, reason)
+        if now < results.rests_until and not self.is_asked_for(name, run):
+            reason = (
+                f"the schedule does not stop it again for {duration(results.rests_until - now)}"
+            )
+            return TurnObstacle(ResultCode.BUSY, reason)
+        return None
+
+    def _why_other_backup_work_conflicts(self, name: str, results: InstanceResults) -> str | None:
+        """Return which other backup, test restore, check or restore the instance must wait for."""
+        ledger = self.ledger
+        if (running_try := results.running) is not None:
+            return f"it is still busy with run {running_try.run}"
         for turn in ledger.turns.get(name, {}).values():
-            # The commands of two sections would share files in the sandbox, and locks.
-            both_save = turn.plan == turn.task and not self.verifies
-            if both_save or turn.task == self.task or self.stops or self.pod.stops_for(turn.plan):
-                return Obstacle(ResultCode.BUSY, f"it is busy with {turn.plan}", True)
-        if ledger.observed.restores.is_to_stop(name) and removes(self.backup) and not self.verifies:
-            return Obstacle(ResultCode.BUSY, "it is about to be restored", True)
-        for pod in filter(None, map(ledger.pods.get, ledger.turns if self.verifies else ())):
-            if may_remove(ledger, pod, self.backup.name, name):
-                return Obstacle(ResultCode.BUSY, f"{pod.name} is about to apply `keep`", True)
-        if why := self.why_down(name):
-            return Obstacle(ResultCode.DOWN, why)
-        if (task := ledger.pods[name].task(self.task)) is not None and not task.dead:
-            return Obstacle(ResultCode.BUSY, f"its last {self.task} was killed, and has not ended")
-        for asker in (Activity.BACKUP, Activity.BACKUP_STOP) if self.stops else (Activity.BACKUP,):
-            if why := obstacle(ledger, asker, name, WAIT, but=OF_PEERS):
-                return Obstacle(ResultCode.BUSY, why)
-        if now < known.rests_until and not self.is_asked_for(name, run):
-            left = duration(known.rests_until - now)
-            return Obstacle(ResultCode.BUSY, f"the schedule does not stop it again for {left}")
+            # The backup commands of two sections would share files in the sandbox, and locks.
+            both_back_up = turn.plan == turn.task and not self.verifies
+            uses_same_task = turn.task == self.task
+            if both_back_up or uses_same_task or self.stops or self.pod.stops_for(turn.plan):
+                return f"it is busy with {turn.plan}"
+        if not self.verifies:
+            if ledger.observed.restores.is_to_stop(name) and removes(self.backup):
+                return "it is about to be restored"
+            return None
+        # A running backup could delete the backup that is to be tested.
+        for other_name in ledger.turns:
+            pod = ledger.pods.get(other_name)
+            if pod is not None and may_remove(ledger, pod, self.backup.name, name):
+                return f"{pod.name} is about to apply `keep`"
         return None
 
     def close(self, run: Run, rest: ResultCode, now: float) -> None:
-        """Let the run give no more turns. Those that have one go on."""
+        """Let the run give no more turns. Running tries go on.
+
+        `rest` becomes the result of the instances that still wait for their turn.
+        """
         for name in self.names(run):
-            known = self.known(name)
-            own = known.of_run(run.number)
-            if own is not None and own.code is ResultCode.RETRYING:
-                self.put(known, replace(own, code=ResultCode.FAILED, deadline=0.0))
-            elif own is None or own.code is ResultCode.WAITING:
-                waits = self.obstacle(name, run, now) if rest is ResultCode.SUPERSEDED else None
-                if waits is not None:
-                    self.put(known, Result(run.number, waits.code, ended=now, words=waits.words))
-                elif own is not None:
-                    self.put(known, replace(own, code=rest, ended=now))
+            results = self.known(name)
+            result = results.of_run(run.number)
+            if result is not None and result.code is ResultCode.RETRYING:
+                self.put(results, replace(result, code=ResultCode.FAILED, deadline=0.0))
+            elif result is None or result.code is ResultCode.WAITING:
+                # If the next run supersedes this one, record why the instance could not take part.
+                blocker = self.obstacle(name, run, now) if rest is ResultCode.SUPERSEDED else None
+                if blocker is not None:
+                    skipped = Result(run.number, blocker.code, ended=now, words=blocker.message)
+                    self.put(results, skipped)
+                elif result is not None:
+                    self.put(results, replace(result, code=rest, ended=now))
         self.put_run(replace(run, rest=rest))

@@ -1,7 +1,11 @@
-"""Starts, stops, pauses and resumes runs. It only changes records, which `Runner` then follows.
+"""Starts, stops, pauses and resumes the runs of a backup plan or a test restore plan.
 
-The overrides of the plan keep the number and the parameters of the latest run, and whether it is
-paused. Release 0.3.0 goes on with them.
+A *run* is one execution of the plan, in which the pod instances get their *turns* one after the
+other. The functions here carry out commands such as `holdfast backup now` and `holdfast plan stop`.
+They only change records, through the plan's `RunBook`. The plan's `BackupRunner` then acts on them.
+
+The plan's *overrides*, the stored effects of operators' commands, also keep the number and the
+parameters of the latest run, and whether it is paused. Release 0.3.0 reads them after a downgrade.
 """
 
 from collections.abc import Iterable, Mapping
@@ -14,7 +18,7 @@ from holdfast.core.records.runs import Result, ResultCode, Run, Suspension
 from holdfast.core.records.turns import RunId
 
 BY_SCHEDULE = "schedule"
-"""Who starts scheduled runs, as the journal of commands has it."""
+"""The name that stands in place of an operator's name when the schedule starts a run."""
 
 
 def start_run(
@@ -25,56 +29,81 @@ def start_run(
     only: str = "",
     backup_id: str = "",
 ) -> Run:
-    """Begin a new run, whatever is under way: what it does must begin after this moment."""
-    ledger, latest = book.ledger, book.log.latest
-    if latest is not None and latest.rest is None and not latest.ended:
-        book.close(latest, ResultCode.CANCELLED if only else ResultCode.SUPERSEDED, now)
-    # After lost records, only the tasks know which numbers were used.
-    tasks = filter(None, (pod.task(book.task) for pod in ledger.kinds.samples()))
-    used = [id_.number for id_ in map(RunId.of, tasks) if id_.plan == book.plan]
-    number = max([book.orders.run, latest.number if latest else 0, *used]) + 1
-    scheduled = by == BY_SCHEDULE
-    run = Run(number, by, scheduled, now, book.pod.count, only=only, backup_id=backup_id)
+    """Start a new run and return it. A run that is under way gives no more turns.
+
+    The command never joins such a run, because its backups must begin after this moment. `by` names
+    the operator. `parameters` are environment variables for the task. `only` limits the run to one
+    instance, and `backup_id` chooses the backup of a test restore.
+    """
+    ledger = book.ledger
+    previous_run = book.log.latest
+    _close_latest_run(book, ResultCode.CANCELLED if only else ResultCode.SUPERSEDED, now)
+    number = _highest_used_number(book, previous_run) + 1
+    is_scheduled = by == BY_SCHEDULE
+    run = Run(number, by, is_scheduled, now, book.pod.count, only=only, backup_id=backup_id)
     book.put_run(run)
     if not only:
+        # The schedule counts from this run. A start ends a suspension by `stop`, not by `pause`.
         suspended = book.log.suspended if book.log.suspended is Suspension.PAUSE else None
         ledger.put_runs(replace(book.log, due_from=now, suspended=suspended))
     ledger.put_orders(PlanOverrides(book.plan, run=number, parameters=parameters, started=now))
     return run
 
 
+def _highest_used_number(book: RunBook, latest_run: Run | None) -> int:
+    """Return the highest number that a run of the plan is known to have had, or 0."""
+    numbers = [book.orders.run, latest_run.number if latest_run else 0]
+    # After a loss of the records, only the tasks show which numbers were used. Instances with equal
+    # records are grouped into kinds, so one instance of each kind is enough.
+    for pod in book.ledger.kinds.samples():
+        task = pod.task(book.task)
+        if task is None:
+            continue
+        run_id = RunId.of(task)
+        if run_id.plan == book.plan:
+            numbers.append(run_id.number)
+    return max(numbers)
+
+
+def _close_latest_run(book: RunBook, code: ResultCode, now: float) -> None:
+    """Let the latest run give no more turns. The waiting instances get `code` as their result."""
+    run = book.log.latest
+    if run is not None and run.rest is None and not run.ended:  # `rest` is set in a closed run
+        book.close(run, code, now)
+
+
 def stop_runs(book: RunBook, now: float) -> list[str]:
-    """End all that is under way, and suspend the schedule. Return who had a turn."""
-    running = [known.instance for known in book.recorded() if known.running is not None]
+    """Cancel all runs, and suspend the schedule. Return the instances whose try was cancelled."""
+    running = [results.instance for results in book.recorded() if results.running is not None]
     for name in running:
         cancel(book, name, ResultCode.CANCELLED, "its plan was stopped by the operator", now)
-    latest = book.log.latest
-    if latest is not None and latest.rest is None and not latest.ended:
-        book.close(latest, ResultCode.CANCELLED, now)
+    _close_latest_run(book, ResultCode.CANCELLED, now)
     _suspend(book, book.log.suspended or Suspension.STOP)
     return running
 
 
 def pause_runs(book: RunBook) -> bool:
-    """Give no more turns, and suspend the schedule. Return whether that changes anything."""
+    """Give no more turns for now, and suspend the schedule. Return whether anything has changed."""
     before = book.log, book.orders
     _suspend(book, Suspension.PAUSE)
     return before != (book.log, book.orders)
 
 
-def _suspend(book: RunBook, how: Suspension) -> None:
-    book.ledger.put_runs(replace(book.log, suspended=how if book.is_scheduled else None))
+def _suspend(book: RunBook, suspension: Suspension) -> None:
+    """Suspend the plan's schedule, if it has one, and mark the plan as paused."""
+    book.ledger.put_runs(replace(book.log, suspended=suspension if book.is_scheduled else None))
     book.ledger.put_orders(replace(book.orders, interrupted=True))
 
 
 def resume_runs(book: RunBook, by: str, now: float) -> bool:
-    """Let the run and the schedule go on. Return whether that changes anything.
+    """Let the latest run and the schedule go on. Return whether anything has changed.
 
-    A plan without a schedule that was stopped, or never started, starts.
+    A plan without a schedule gets a new run if it was stopped, or never started.
     """
-    before, latest = (book.log, book.orders), book.log.latest
+    before = book.log, book.orders
+    latest_run = book.log.latest
     book.ledger.put_runs(replace(book.log, suspended=None))
-    if latest is not None and latest.rest is not ResultCode.CANCELLED:
+    if latest_run is not None and latest_run.rest is not ResultCode.CANCELLED:
         book.ledger.put_orders(replace(book.orders, interrupted=False, phases=frozenset()))
     elif not book.is_scheduled:
         start_run(book, by, now, book.orders.parameters)
@@ -82,19 +111,23 @@ def resume_runs(book: RunBook, by: str, now: float) -> bool:
 
 
 def skip(book: RunBook, names: Iterable[str], now: float) -> bool:
-    """Count the instances as done in the latest run. Return whether one of them was not."""
-    run, changed = book.log.latest, False
-    for name in names if run is not None else ():
-        assert run is not None
-        result = run.result(book.known(name))
-        done = result.code.is_good or result.code in (ResultCode.LEFT, ResultCode.FORCED)
-        if done or not run.covers(name):
+    """Count the instances as done in the latest run. Return whether any of them was not done."""
+    run = book.log.latest
+    if run is None:
+        return False
+    has_changed = False
+    for name in names:
+        code = run.result(book.known(name)).code
+        # LEFT: another instance makes the backup for all. FORCED: it was skipped before.
+        is_done = code.is_good or code in (ResultCode.LEFT, ResultCode.FORCED)
+        if is_done or not run.covers(name):
             continue
-        changed = True
-        if result.code is ResultCode.RUNNING:
+        has_changed = True
+        if code is ResultCode.RUNNING:
             cancel(book, name, ResultCode.FORCED, "its step was marked as complete", now)
         else:
             book.put(book.known(name), Result(run.number, ResultCode.FORCED, ended=now))
-    if changed:
+    if has_changed:
+        # A new log object makes the plan's runner read the results again.
         book.ledger.put_runs(replace(book.log))
-    return changed
+    return has_changed

@@ -1,4 +1,20 @@
-"""Carries out the runs of one plan: whose turn it is, and when a run has ended."""
+"""Runs one backup plan or test restore plan, instance by instance.
+
+A *run* is one execution of the plan. The runner gives one pod instance at a time its *turn*, which
+has the backup's task launched there. `tries.py` follows that *try* to its result. If a try takes
+unusually long, the next instance gets its turn anyway. So tries can overlap, even across runs.
+
+Only the latest run gives turns. Each of its unfinished instances is in one of four states:
+
+    queued -> running -> done, or retrying -> queued
+    queued -> blocked (down or busy) -> queued, or skipped after a time limit
+
+With `member` in svc.yml, one instance backs up for all. An instance in which the `member` command
+fails leaves the backup to another (result LEFT). The first success closes the run.
+
+In the stored records, a run's `rest` is None while the run gives turns. A result's `trouble` is its
+failure code, and `words` is its message.
+"""
 
 from collections.abc import Iterable
 from dataclasses import replace
@@ -6,7 +22,7 @@ from dataclasses import replace
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.backups import limits, tries
 from holdfast.core.backups.checks import BackupChecks
-from holdfast.core.backups.run_book import RunBook
+from holdfast.core.backups.run_book import RunBook, TurnObstacle
 from holdfast.core.backups.suspects import suspects
 from holdfast.core.backups.tasks import end_task, task_of
 from holdfast.core.pacing import SLICE, take
@@ -15,197 +31,262 @@ from holdfast.core.records.runs import Result, ResultCode, Run, RunLog
 from holdfast.core.records.turns import RunId
 from holdfast.service.instance_names import type_of
 
-LOOK_SECONDS = 10.0
-"""How often instances that cannot take their turn are looked at although nothing has changed."""
+RECHECK_SECONDS = 10.0
+"""How often blocked instances are checked again, even if their records have not changed."""
 
-MOST_LOOKS = 4 * SLICE
-"""For so many instances a step finds out whether they can take their turn."""
+MAX_CHECKS_PER_STEP = 4 * SLICE
+"""For how many queued, and how many blocked, instances one step checks whether they can start."""
 
 
 class Runner:
-    """All that it remembers follows from the records, except since when an instance is down."""
+    """Gives the instances their turns in the runs of one plan, and ends the runs.
+
+    Its state is rebuilt from the stored records after a takeover. Only the times at which instances
+    became blocked are lost. The dicts without values are ordered sets of instance names.
+    """
 
     def __init__(self, book: RunBook, checks: BackupChecks) -> None:
         self.book = book
+        """The plan's settings, runs and results."""
         self._checks = checks
-        self._log: RunLog | None = None
+        """The checks of the repository that run before a server is stopped for its backup."""
+        self._loaded_log: RunLog | None = None
+        """The log of runs from which the state below was built."""
         self._running: dict[str, None] = {}
-        """The instances that have a turn, in any run."""
+        """The instances that have their turn, in any run."""
         self._queue: dict[str, None] = {}
-        """Those that are next in the latest run."""
-        self._parked: dict[str, float] = {}
-        """Those that could not take their turn, and since when."""
-        self._to_look_at: dict[str, None] = {}
-        """Those of them whose obstacle may be over."""
-        self._retrying: dict[str, float] = {}
-        """Those that have failed, and when they are tried again."""
-        self._looked = self._at_work = 0.0
+        """The instances that wait for their turn in the latest run."""
+        self._blocked_since: dict[str, float] = {}
+        """The instances that could not take their turn, and since when."""
+        self._to_recheck: dict[str, None] = {}
+        """The blocked instances whose obstacle may have ended."""
+        self._retry_at: dict[str, float] = {}
+        """The instances whose try has failed, and when each is queued again."""
+        self._all_rechecked_at = 0.0
+        """When all blocked instances were last added to `_to_recheck`."""
+        self._last_active_at = 0.0
+        """The last time at which some try was at work, and did not just wait for its launch."""
 
-    def observe(self, changed: Iterable[str], now: float) -> None:
-        """Take in what has become of the tries. `changed` are the instances with a new record."""
+    def observe(self, changed_names: Iterable[str], now: float) -> None:
+        """Update the running tries. `changed_names` are the instances whose record has changed."""
         book = self.book
-        self._read()
-        for name in changed:
+        self._reload_if_changed()
+        for name in changed_names:
             if type_of(name) == book.pod.type:
-                self._changed(name, now)
+                self._on_instance_changed(name, now)
         if not self._running:
             return
-        results = {name: book.known(name).running for name in self._running}
-        if any(result is not None and result.began for result in results.values()):
-            self._at_work = now
-        for name, result in results.items():
-            if result is not None and (why := book.why_forbidden(name)):
-                tries.cancel(book, name, ResultCode.CANCELLED, why, now)
+        running_tries = {name: book.known(name).running for name in self._running}
+        if any(result is not None and result.began for result in running_tries.values()):
+            self._last_active_at = now
+        for name, result in running_tries.items():
+            reason = book.why_forbidden(name) if result is not None else None
+            if reason:
+                tries.cancel(book, name, ResultCode.CANCELLED, reason, now)
             else:
-                tries.follow(book, self._checks, name, self._at_work, now)
+                tries.follow(book, self._checks, name, self._last_active_at, now)
             if result is not None and book.known(name).running is None:
                 del self._running[name]
-                self._ended(name, result.run, now)
+                self._on_try_ended(name, result.run, now)
 
     def step(self, now: float) -> None:
-        """Give the next turn, and end the runs that have none left."""
-        self._read()
-        book, run = self.book, self.book.log.latest
-        if run is None or all(each.ended for each in book.log.runs):
+        """Give the next turn, and end the runs in which no instance runs or waits."""
+        self._reload_if_changed()
+        book = self.book
+        latest_run = book.log.latest
+        if latest_run is None or all(run.ended for run in book.log.runs):
             return
-        if run.rest is None and not run.ended and not book.is_paused:
-            self._wake(run, now)
-            self._give_turn(run, now)
-            if book.backup.member and not book.verifies and self._let_anyone(run):
-                self._give_turn(run, now)
-        busy = {r.run for name in self._running if (r := book.known(name).running) is not None}
-        busy |= {run.number} if self._queue or self._parked or self._retrying else set()
-        for each in book.log.runs:
-            if not each.ended and each.number not in busy:
-                self._end(each, now)
+        if latest_run.rest is None and not latest_run.ended and not book.is_paused:
+            self._queue_due_retries(now)
+            self._recheck_blocked(latest_run, now)
+            self._give_turn(latest_run, now)
+            one_backs_up_for_all = book.backup.member and not book.verifies
+            if one_backs_up_for_all and self._queue_fallback_member(latest_run):
+                self._give_turn(latest_run, now)
+        unfinished_numbers = self._runs_with_running_tries()
+        if self._queue or self._blocked_since or self._retry_at:
+            unfinished_numbers.add(latest_run.number)
+        for run in book.log.runs:
+            if not run.ended and run.number not in unfinished_numbers:
+                self._end_run(run, now)
 
     def lets_next_start(self, now: float) -> bool:
-        """Return whether every instance that could has had its turn in the latest run."""
+        """Return whether the schedule may start a new run.
+
+        Unless the plan is paused, each instance that is able to must first have had its turn.
+        """
         run = self.book.log.latest
-        return run is None or self.book.is_paused or not (self._queue or self._is_held(run, now))
+        if run is None or self.book.is_paused:
+            return True
+        return not self._queue and not self._is_turn_taken(run, now)
 
-    def _read(self) -> None:
-        """Begin again with the records, if somebody else has changed the runs."""
+    def _runs_with_running_tries(self) -> set[int]:
+        """Return the numbers of the runs in which an instance has its turn."""
+        running_tries = (self.book.known(name).running for name in self._running)
+        return {result.run for result in running_tries if result is not None}
+
+    def _reload_if_changed(self) -> None:
+        """Rebuild the state from the records if the log of runs was replaced, as by a command."""
         book = self.book
-        if self._log is book.log:
+        if self._loaded_log is book.log:
             return
-        before = self._log.latest if self._log else None
-        self._log, run = book.log, book.log.latest
-        parked = self._parked if before and run and before.number == run.number else {}
-        self._running, self._queue, self._parked, self._retrying = {}, {}, {}, {}
-        recorded = book.recorded()
-        for known in recorded:
-            if known.running is not None:
-                self._running[known.instance] = None
-                tries.set_turn(book, known.instance, known.running)
-        if run is not None and not run.ended:
-            results = {known.instance: known.of_run(run.number) for known in recorded}
-            rest = run.result(None)
-            for name in book.names(run):
-                self._file(name, results.get(name) or rest)
-                if name in parked and self._queue.pop(name, False) is None:
-                    self._parked[name] = parked[name]
+        previous_run = self._loaded_log.latest if self._loaded_log else None
+        self._loaded_log = book.log
+        run = book.log.latest
+        is_same_run = previous_run and run and previous_run.number == run.number
+        previously_blocked = self._blocked_since if is_same_run else {}
+        self._running = {}
+        self._queue = {}
+        self._blocked_since = {}
+        self._retry_at = {}
 
-    def _file(self, name: str, result: Result) -> None:
+        all_results = book.recorded()
+        for results in all_results:
+            if results.running is not None:
+                self._running[results.instance] = None
+                tries.set_turn(book, results.instance, results.running)  # turns are not stored
+        if run is None or run.ended:
+            return
+        result_by_name = {results.instance: results.of_run(run.number) for results in all_results}
+        default_result = run.result(None)
+        for name in book.names(run):
+            self._queue_if_unfinished(name, result_by_name.get(name) or default_result)
+            if name in previously_blocked and name in self._queue:
+                del self._queue[name]
+                self._blocked_since[name] = previously_blocked[name]
+
+    def _queue_if_unfinished(self, name: str, result: Result) -> None:
+        """Queue the instance now or after its retry pause, if its result asks for a turn."""
         if result.code is ResultCode.WAITING:
             self._queue[name] = None
         elif result.code is ResultCode.RETRYING:
-            self._retrying[name] = result.deadline
+            self._retry_at[name] = result.deadline
 
-    def _changed(self, name: str, now: float) -> None:
+    def _on_instance_changed(self, name: str, now: float) -> None:
         book = self.book
         tries.blame_for_memory(book, name)
-        if name in self._retrying and book.lacks_memory(name):
-            self._log = None
-            self._read()
-        task = task_of(book.ledger, name, book.task)
-        stray = task is not None and not task.dead and task.stopping is None
-        if stray and task and RunId.of(task).plan == book.plan and name not in self._running:
-            end_task(book.ledger, name, book.task, "no run on record has started it", now)
-        if name in self._parked and len(self._parked) <= SLICE:
-            self._looked = 0.0
-        elif name in self._parked:
-            self._to_look_at[name] = None
+        if name in self._retry_at and book.lacks_memory(name):
+            # The previous call has made the failure final. Reload, so that the retry is dropped.
+            self._loaded_log = None
+            self._reload_if_changed()
+        self._kill_task_without_turn(name, now)
+        if name not in self._blocked_since:
+            return
+        if len(self._blocked_since) <= SLICE:
+            self._all_rechecked_at = 0.0  # few are blocked, so recheck them all at once
+        else:
+            self._to_recheck[name] = None
 
-    def _ended(self, name: str, number: int, now: float) -> None:
-        """A try has ended. With `member`, one that has succeeded is enough for all, and so is a
-        test restore that has shown the backup to be bad: the others would test the same."""
-        book, run, latest = self.book, self.book.log.run(number), self.book.log.latest
+    def _kill_task_without_turn(self, name: str, now: float) -> None:
+        book = self.book
+        task = task_of(book.ledger, name, book.task)
+        if task is None or task.dead or task.stopping is not None:
+            return
+        if RunId.of(task).plan == book.plan and name not in self._running:
+            end_task(book.ledger, name, book.task, "no run on record has started it", now)
+
+    def _on_try_ended(self, name: str, run_number: int, now: float) -> None:
+        """Close the run if the try has settled it for all instances, or else plan a retry."""
+        book = self.book
+        run = book.log.run(run_number)
         if run is None:
             return
         result = run.result(book.known(name))
-        is_bad = book.verifies and result.trouble in limits.OF_THE_BACKUP
-        if book.backup.member and (result.code.is_good or is_bad) and run.rest is None:
+        # With `member`, one success is enough. So is one test restore that shows a bad backup,
+        # because the other instances would test the same backup.
+        shows_bad_backup = book.verifies and result.trouble in limits.OF_THE_BACKUP
+        settles_run = book.backup.member and (result.code.is_good or shows_bad_backup)
+        if settles_run and run.rest is None:
             book.close(run, ResultCode.LEFT, now)
-        elif run is latest:
-            self._file(name, result)
+        elif run is book.log.latest:
+            self._queue_if_unfinished(name, result)
 
-    def _wake(self, run: Run, now: float) -> None:
-        """Queue those whose pause or obstacle is over, and give up on those that stay down."""
-        book = self.book
-        for name in [name for name, at in self._retrying.items() if at <= now]:
-            del self._retrying[name]
+    def _queue_due_retries(self, now: float) -> None:
+        due_names = [name for name, retry_at in self._retry_at.items() if retry_at <= now]
+        for name in due_names:
+            del self._retry_at[name]
             self._queue[name] = None
-        if now - self._looked >= LOOK_SECONDS:
-            self._looked = now
-            self._to_look_at.update(dict.fromkeys(self._parked))
-        for name in take(self._to_look_at, MOST_LOOKS):
-            if (since := self._parked.get(name)) is None:
-                continue
-            obstacle = book.obstacle(name, run, now)
-            if obstacle is None:
-                del self._parked[name]
-                self._queue[name] = None
-            elif obstacle.ends:
-                self._parked[name] = now
-            elif now - since >= limits.wait_for_instance(run):
-                del self._parked[name]
-                before = run.result(book.known(name))
-                result = Result(run.number, obstacle.code, ended=now, words=obstacle.words)
-                failed = replace(before, code=ResultCode.FAILED, deadline=0.0)
-                book.put(book.known(name), failed if before.trouble else result)
 
-    def _is_held(self, run: Run, now: float) -> bool:
-        """Return whether the others wait for an instance that has its turn."""
+    def _recheck_blocked(self, run: Run, now: float) -> None:
+        """Queue the blocked instances whose obstacle has ended. Skip those blocked for too long."""
+        if now - self._all_rechecked_at >= RECHECK_SECONDS:
+            self._all_rechecked_at = now
+            self._to_recheck.update(dict.fromkeys(self._blocked_since))
+        for name in take(self._to_recheck, MAX_CHECKS_PER_STEP):
+            blocked_since = self._blocked_since.get(name)
+            if blocked_since is None:
+                continue
+            obstacle = self.book.obstacle(name, run, now)
+            if obstacle is None:
+                del self._blocked_since[name]
+                self._queue[name] = None
+            elif obstacle.has_own_deadline:
+                self._blocked_since[name] = now  # this wait does not count against the time limit
+            elif now - blocked_since >= limits.wait_for_instance(run):
+                del self._blocked_since[name]
+                self._skip(name, run, obstacle, now)
+
+    def _skip(self, name: str, run: Run, obstacle: TurnObstacle, now: float) -> None:
+        """Store the result of an instance for which the run stops waiting."""
+        results = self.book.known(name)
+        previous = run.result(results)
+        if previous.trouble:  # the instance waited for a retry, so its failure becomes final
+            result = replace(previous, code=ResultCode.FAILED, deadline=0.0)
+        else:
+            result = Result(run.number, obstacle.code, ended=now, words=obstacle.message)
+        self.book.put(results, result)
+
+    def _is_turn_taken(self, run: Run, now: float) -> bool:
+        """Return whether the queued instances must wait for an instance that has its turn."""
         book = self.book
         for name in self._running:
-            known, task = book.known(name), task_of(book.ledger, name, book.task)
-            result = known.running
-            if result is None or result.run != run.number or (task and task.uncertain):
+            results = book.known(name)
+            result = results.running
+            if result is None or result.run != run.number:
                 continue
-            if now < limits.turn_passes(book.backup, book.verifies, known, result.at):
+            task = task_of(book.ledger, name, book.task)
+            if task and task.uncertain:
+                continue  # its agent is unreachable
+            if now < limits.turn_passes(book.backup, book.verifies, results, result.at):
                 return True
         return False
 
     def _give_turn(self, run: Run, now: float) -> None:
+        """Give the turn to the first queued instance that can take it."""
         book = self.book
-        if not self._queue or self._is_held(run, now):
+        if not self._queue or self._is_turn_taken(run, now):
             return
-        for name in self._suspects_last(self._queue)[:MOST_LOOKS]:
+        for name in self._with_suspects_last(self._queue)[:MAX_CHECKS_PER_STEP]:
             del self._queue[name]
-            if why := book.why_forbidden(name):
-                result = Result(run.number, ResultCode.CANCELLED, ended=now, words=why)
+            if reason := book.why_forbidden(name):
+                result = Result(run.number, ResultCode.CANCELLED, ended=now, words=reason)
                 book.put(book.known(name), result)
             elif book.lacks_memory(name) and not book.is_asked_for(name, run):
-                words = "it is not tried again with the memory that it ran out of"
-                trouble = int(Trouble.OUT_OF_MEMORY)
-                result = Result(run.number, ResultCode.FAILED, ended=now, trouble=trouble)
-                book.put(book.known(name), replace(result, words=words))
+                result = Result(
+                    run.number,
+                    ResultCode.FAILED,
+                    ended=now,
+                    trouble=int(Trouble.OUT_OF_MEMORY),
+                    words="it is not tried again with the memory that it ran out of",
+                )
+                book.put(book.known(name), result)
             elif book.obstacle(name, run, now) is not None:
-                self._parked[name] = now
+                self._blocked_since[name] = now
             else:
-                self._checks.forget(name, of_restores=False)
+                self._checks.forget(name, of_restores=False)  # each try gets a fresh check
                 tries.begin(book, name, run, now)
                 self._running[name] = None
                 return
 
-    def _let_anyone(self, run: Run) -> bool:
-        """Queue an instance that has left the backup to another, once no other one makes it."""
+    def _queue_fallback_member(self, run: Run) -> bool:
+        """Queue an instance that has left the backup to another, if no other instance makes it.
+
+        Its next try skips the `member` command (`anyone`). Return whether an instance was queued.
+        """
         book = self.book
-        running = (book.known(name).running for name in self._running)
-        if self._queue or any(each is not None and each.run == run.number for each in running):
+        if self._queue or run.number in self._runs_with_running_tries():
             return False
-        for name in self._suspects_last(book.names(run)):
+        for name in self._with_suspects_last(book.names(run)):
             result = run.result(book.known(name))
             if result.code is ResultCode.LEFT and not result.anyone:
                 book.put(book.known(name), replace(result, code=ResultCode.WAITING, anyone=True))
@@ -213,14 +294,17 @@ class Runner:
                 return True
         return False
 
-    def _suspects_last(self, names: Iterable[str]) -> list[str]:
-        last = suspects(self.book)
-        return sorted(names, key=last.__contains__) if last else list(names)
+    def _with_suspects_last(self, names: Iterable[str]) -> list[str]:
+        """Return the names in their order, but those whose data may be damaged at the end."""
+        suspected = suspects(self.book)
+        if not suspected:
+            return list(names)
+        return sorted(names, key=lambda name: name in suspected)
 
-    def _end(self, run: Run, now: float) -> None:
+    def _end_run(self, run: Run, now: float) -> None:
         book = self.book
         book.put_run(replace(run, ended=now))
         if run.number == book.orders.run and run.rest is not ResultCode.CANCELLED:
-            # Otherwise release 0.3.0 would carry out the run again.
+            # Mark the steps as done, or release 0.3.0 would repeat the run after a downgrade.
             steps = ((book.pod.type, step_name(name, (book.task,))) for name in book.names())
             book.ledger.put_orders(replace(book.orders, done=frozenset(steps)))

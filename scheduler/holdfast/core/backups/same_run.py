@@ -1,4 +1,12 @@
-"""Finds the backups that were made together with a given one."""
+"""Finds the backups of other instances that were made together with a given backup.
+
+To restore all instances of a pod type, the operator names the backup of one instance. The other
+instances get their backups of the same *run*, which is one execution of the backup for all of them.
+
+Each backup has the number of its run. But the numbers begin again if the scheduler's records are
+lost. So of another instance's backups, only the two that are nearest in time to the named backup
+can be of the same run. A backup's *manifest* is its stored description. Old backups have none.
+"""
 
 from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime
@@ -6,103 +14,136 @@ from datetime import UTC, datetime
 from holdfast.core.errors import CannotRestore
 from holdfast.core.records.catalog import Backup, Found
 from holdfast.service.instance_names import type_and_index, type_of
+from holdfast.service.model import BackupSpec
 
-CLOCK_ERROR = 14 * 3600.0
-"""The clock of an agent may be wrong by so much: the largest offset of a time zone."""
+MAX_CLOCK_ERROR_SECONDS = 14 * 3600.0
+"""By how much the clock of an agent may be wrong. This is the largest offset of a time zone."""
 
 
 def began(backup: Backup) -> str:
-    """Return when it began, in ISO 8601."""
+    """Return when the backup began, in ISO 8601."""
     return datetime.fromtimestamp(backup.at, UTC).isoformat(timespec="seconds")
 
 
 def installation_of(backup: Backup) -> str:
-    """Return the id of the framework that made the backup; "" if it does not tell."""
+    """Return the id of the framework that made the backup, or "" if the backup does not have it."""
     if backup.manifest is not None:
         return backup.manifest.installation
-    plain = (tag for tag in backup.stored.tags if tag != backup.name and "=" not in tag)
-    return next(plain, "")
+    # An old backup has the id in a tag. Its other tags are its section's name, or KEY=VALUE.
+    id_tags = (tag for tag in backup.stored.tags if tag != backup.name and "=" not in tag)
+    return next(id_tags, "")
 
 
-def saved_count(first: Backup, found: Found) -> int:
-    """Return how many instances there were when the backup was made.
+def is_for_all_instances(spec: BackupSpec, backup: Backup) -> bool:
+    """Return whether one instance made the backup for all, as `member` in svc.yml asks."""
+    return backup.manifest.for_all if backup.manifest else bool(spec.member)
 
-    Without a manifest those count that have a backup of its run, or one before and one after it.
+
+def saved_count(named: Backup, listing: Found) -> int:
+    """Return how many instances the pod type had when the `named` backup was made.
+
+    Without a manifest the number is derived from the listing of all backups. An instance existed if
+    it has a backup of the same run, or both an earlier and a later backup.
     """
-    if first.manifest is not None:
-        return first.manifest.count
-    indexes = [type_and_index(first.instance)[1]]
-    for instance in {each.instance for each in found.backups}:
-        before, after = _around(instance, first, found)
-        next_run = [each for each in after if each.run >= first.run] if before else []
-        if next_run or any(each.run == first.run for each in (*before[-1:], *after[:1])):
+    if named.manifest is not None:
+        return named.manifest.count
+    indexes = [type_and_index(named.instance)[1]]
+    for instance in {backup.instance for backup in listing.backups}:
+        earlier, later = _split_by_time(instance, named, listing)
+        spans_run = bool(earlier) and any(backup.run >= named.run for backup in later)
+        if spans_run or _neighbours_of_same_run(named, earlier, later):
             indexes.append(type_and_index(instance)[1])
     return max(indexes) + 1
 
 
-def backups_of_run(first: Backup, instances: Iterable[str], found: Found) -> dict[str, Backup]:
-    """Return the backups with which the instances go back to the time of the `first`. Raises
-    CannotRestore if one has none."""
-    return {name: _of_run(name, first, found) for name in instances}
+def backups_of_run(named: Backup, instances: Iterable[str], listing: Found) -> dict[str, Backup]:
+    """Return the backup with which each instance goes back to the time of the `named` backup.
 
-
-def _around(
-    instance: str, first: Backup, found: Found
-) -> tuple[Sequence[Backup], Sequence[Backup]]:
-    """Return the backups of an instance by the same section and installation as the `first`: those
-    that began until then, and the later ones. Both have the oldest first."""
-    if type_of(instance) != type_of(first.instance):
-        return (), ()
-    own = [
-        each
-        for each in found.backups
-        if (each.instance, each.name, each.repository) == (instance, first.name, first.repository)
-        if installation_of(each) == installation_of(first)
-    ]
-    own.sort(key=lambda each: each.at)
-    return [e for e in own if e.at <= first.at], [e for e in own if e.at > first.at]
-
-
-def _of_run(instance: str, first: Backup, found: Found) -> Backup:
-    """Return the backup of an instance that was made in the same run as the `first`, or else its
-    last good one before that. A later one may have the damage that the restore is to undo.
-
-    Only the two that are next in time count: the numbers of runs begin again with new records.
+    Raise CannotRestore if an instance has none.
     """
-    if instance == first.instance:
-        return first
-    before, after = _around(instance, first, found)
-    if same := [each for each in (*before[-1:], *after[:1]) if each.run == first.run]:
-        return min(same, key=lambda each: abs(each.at - first.at))
-    for unread in found.unread:
-        if unread.repository == first.repository and unread.instance in ("", instance):
+    return {instance: _backup_for(instance, named, listing) for instance in instances}
+
+
+def _split_by_time(
+    instance: str, named: Backup, listing: Found
+) -> tuple[Sequence[Backup], Sequence[Backup]]:
+    """Return the instance's backups that began until the `named` backup, and its later backups.
+
+    Both have the oldest first. Only backups of the same section of svc.yml, the same repository and
+    the same framework count.
+    """
+    if type_of(instance) != type_of(named.instance):
+        return (), ()
+    backups = []
+    for backup in listing.backups:
+        if backup.instance != instance or backup.name != named.name:
+            continue
+        in_same_repository = backup.repository == named.repository
+        if in_same_repository and installation_of(backup) == installation_of(named):
+            backups.append(backup)
+    backups.sort(key=lambda backup: backup.at)
+    earlier = [backup for backup in backups if backup.at <= named.at]
+    later = [backup for backup in backups if backup.at > named.at]
+    return earlier, later
+
+
+def _neighbours_of_same_run(
+    named: Backup, earlier: Sequence[Backup], later: Sequence[Backup]
+) -> list[Backup]:
+    """Return the last earlier and the first later backup, if they have the named backup's run."""
+    return [backup for backup in (*earlier[-1:], *later[:1]) if backup.run == named.run]
+
+
+def _backup_for(instance: str, named: Backup, listing: Found) -> Backup:
+    """Return the instance's backup of the named backup's run, or else its last good earlier backup.
+
+    A later backup is never chosen, because it may have the damage that the restore is to undo.
+    """
+    if instance == named.instance:
+        return named
+    earlier, later = _split_by_time(instance, named, listing)
+    if of_same_run := _neighbours_of_same_run(named, earlier, later):
+        return min(of_same_run, key=lambda backup: abs(backup.at - named.at))
+    for gap in listing.unread:
+        # A gap without an instance may hide the backups of any instance.
+        if gap.repository == named.repository and gap.instance in ("", instance):
             raise CannotRestore(
                 f"the backups of {instance} cannot be listed, and it needs the one of the same run"
-                f" as {first.id}: {unread.why}"
+                f" as {named.id}: {gap.why}"
             )
-    earlier = next((each for each in reversed(before) if each.stored.good), None)
-    if earlier is not None and earlier.run > first.run > 0 and first.at - earlier.at < CLOCK_ERROR:
-        raise CannotRestore(
-            f"backup {earlier.id} of {instance} seems to be older than {first.id}, but is of a"
-            " later run: the clock of an agent may have been wrong. Choose the run by the id of"
-            f" a backup of {instance} in `holdfast backup list`"
-        )
-    if earlier is not None and not _counts_differ(earlier, first):
-        return earlier
-    if first.manifest is not None and first.manifest.for_all:
-        raise CannotRestore(
-            f"backup {first.id} was made for all instances, and {instance} has none of its own."
+    fallback = next((backup for backup in reversed(earlier) if backup.stored.good), None)
+    if fallback is not None:
+        is_of_later_run = fallback.run > named.run > 0
+        if is_of_later_run and named.at - fallback.at < MAX_CLOCK_ERROR_SECONDS:
+            raise CannotRestore(
+                f"backup {fallback.id} of {instance} seems to be older than {named.id}, but is of a"
+                " later run: the clock of an agent may have been wrong. Choose the run by the id of"
+                f" a backup of {instance} in `holdfast backup list`"
+            )
+        if not _instance_counts_differ(fallback, named):
+            return fallback
+    raise CannotRestore(_no_backup_message(instance, named, later))
+
+
+def _no_backup_message(instance: str, named: Backup, later: Sequence[Backup]) -> str:
+    """Return the refusal for an instance without a fitting backup. `later` are its later ones."""
+    if named.manifest is not None and named.manifest.for_all:
+        return (
+            f"backup {named.id} was made for all instances, and {instance} has none of its own."
             f" Give the pod {type_of(instance)} `min-serving-copies`, so that the first instance"
             " fills the others, or set its `count` to 1"
         )
-    choose = "Choose another backup from `holdfast backup list`"
-    if after:
-        choose = f"Choose a later backup: its first is {after[0].id} of {began(after[0])}"
-    raise CannotRestore(
-        f"{instance} has no backup of the same run as {first.id}, and no earlier one that fits. It"
-        f" would begin with EMPTY volumes. {choose}"
+    advice = "Choose another backup from `holdfast backup list`"
+    if later:
+        advice = f"Choose a later backup: its first is {later[0].id} of {began(later[0])}"
+    return (
+        f"{instance} has no backup of the same run as {named.id}, and no earlier one that fits. It"
+        f" would begin with EMPTY volumes. {advice}"
     )
 
 
-def _counts_differ(one: Backup, other: Backup) -> bool:
-    return bool(one.manifest and other.manifest and one.manifest.count != other.manifest.count)
+def _instance_counts_differ(first: Backup, second: Backup) -> bool:
+    """Return whether the manifests show that the pod type had another `count` for each backup."""
+    if first.manifest is None or second.manifest is None:
+        return False
+    return first.manifest.count != second.manifest.count

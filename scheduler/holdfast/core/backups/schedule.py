@@ -1,6 +1,15 @@
-"""Starts the runs of backups and test restores when they are due, and sums up their results."""
+"""Starts backups and test restores when they are due, and summarizes their results.
 
-from collections.abc import Callable, Collection, Iterator, Mapping
+This is the core's entry to the making of backups. Each section of `backups` in svc.yml has two
+plans: `backup-NAME` and `verify-NAME` (test restores). A *run* is one execution of a plan. Each
+plan has a `BackupRunner`, which takes its runs through the pod instances, and a `RunBook`, which
+gives access to its records. If scheduled times were missed, one run starts at once in their place.
+
+The summary has two parts. The stored `BackupRecord` of each section has the times of the last good
+backups and of the last test restores. The *findings* are the problems that operators are shown.
+"""
+
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from holdfast.core.backups.adoption import prepare
@@ -24,21 +33,27 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.runs import Result, ResultCode, RunLog
 from holdfast.service.schedule import next_time
 
-LOOK_SECONDS = 60.0
-"""How soon a start that was refused is repeated."""
+RETRY_START_SECONDS = 60.0
+"""How soon the schedule repeats a start that was refused."""
 
-FAULT_SECONDS = 10.0
-"""The interval of the search for backups that nobody should rely on."""
+SUMMARY_SECONDS = 10.0
+"""How often the summary is renewed without an urgent change. Backups become late by time alone."""
 
-MANY = 50
-"""Of a pod type with more instances, the sum of the results is stored only once a minute."""
+STORE_SECONDS = 60.0
+"""How often a changed summary is stored without an urgent change."""
+
+MANY_INSTANCES = 50
+"""If a pod type has more instances, the new result of one instance is no urgent change."""
+
+MAX_CHANGES_PER_STEP = 4 * SLICE
+"""How many changed instances are processed at a time while the core catches up on changes."""
 
 
 class BackupSchedule:
-    """Follows the clock. A time that nobody was there for is made up for at once, and once.
+    """Drives all backup plans and test restore plans of one service.
 
-    In each step the core calls `observe` before commands, then `step`, and `observe` again once
-    it has stopped tasks.
+    In each of its steps the core calls `update_tries` before it carries out commands, then `step`,
+    and `update_tries` again after it has stopped tasks.
     """
 
     def __init__(
@@ -48,153 +63,228 @@ class BackupSchedule:
         carry_out: Callable[[Command, float], list[Effect]],
         repositories: Mapping[str, Collection[str] | None] | None,
     ) -> None:
-        """`repositories` is as in CoreSettings."""
         self._ledger = ledger
+        """The service's records."""
         self._checks = checks
+        """The checks of the repository that run before a server is stopped for its backup."""
         self._carry_out = carry_out
+        """Carries out a command. The schedule starts a run with the same command as an operator."""
         self._repositories = repositories
+        """The services that may use each repository (None: all). None turns that check off."""
         self._changes = ledger.changes.follow() if ledger.service.backups else {}
+        """The names of the instances that have changed. The ledger adds to this ordered set."""
         self._runners: list[Runner] | None = None
-        self._refused: dict[str, float] = {}
-        self._logs: list[RunLog] = []
-        self._to_log: list[Effect] = []
-        self._results = ledger.results
-        self._looked = self._summed = float("-inf")
+        """One runner for each plan. None until the first call of `update_tries`."""
+        self._retry_start_at: dict[str, float] = {}
+        """For each plan whose start was refused: when the schedule tries again."""
+        self._pending_log_lines: list[Effect] = []
+        """Log lines about finished restores, which the next `step` yields."""
+        self._summarized_logs: list[RunLog] = []
+        """The logs of runs at the time of the last summary."""
+        self._summarized_results = ledger.results
+        """The instances' results at the time of the last summary."""
+        self._summarized_at = float("-inf")
+        """When the last summary was made. Minus infinity makes the next one due at once."""
+        self._stored_at = float("-inf")
+        """When a summary was last stored."""
         self.findings: tuple[Finding, ...] = ()
-        """The last tries that failed, the backups that nobody should rely on, and remarks."""
+        """The failed tries, the unreliable backups and the warnings, as of the last summary."""
 
     def observe(self, now: float, whole: bool = True) -> None:
-        """Take in what has become of the tries that are under way. Without `whole`, of many
-        changes only a slice."""
+        """Update the running tries from the instances' records.
+
+        Without `all_changes`, process only a limited number of the changed instances.
+        """
         if self._runners is None:
             self._runners = [Runner(book, self._checks) for book in prepare(self._ledger, now)]
-        if self._runners:
-            changed = take(self._changes, len(self._changes) if whole else 4 * SLICE)
-            if changed:
-                note_renewed(self._ledger, now)
-                self._to_log += note_results(self._ledger, changed)
-            for runner in self._runners:
-                runner.observe(changed, now)
+        if not self._runners:
+            return
+        changed_names = take(self._changes, len(self._changes) if whole else MAX_CHANGES_PER_STEP)
+        if changed_names:
+            note_renewed(self._ledger, now)
+            self._pending_log_lines += note_results(self._ledger, changed_names)
+        for runner in self._runners:
+            runner.observe(changed_names, now)
 
     def step(self, connected: bool, now: float) -> Iterator[Effect]:
-        """Give turns, and yield what comes of the starts that are due."""
+        """Advance the runs, start the due ones, and renew the summary. Yield the effects.
+
+        Runs advance and start only while the scheduler is `connected` to the master.
+        """
         if not self._runners:
             return
         self.observe(now)
-        if self._to_log:
-            yield from self._to_log
-            self._to_log, self._looked = [], float("-inf")
-        deployed = self._ledger.deployed is not None  # before, there is nothing to back up
-        # Who has waited longest gets an instance first, so that no plan keeps another from it.
-        for runner in sorted(self._runners, key=_waits_since) if connected else ():
-            runner.step(now)
-            is_due = deployed and self._is_due(runner.book, now)
-            if is_due and runner.lets_next_start(now) and not runner.book.why_all_forbidden():
-                yield from self._start(runner.book, now)
+        if self._pending_log_lines:
+            yield from self._pending_log_lines
+            self._pending_log_lines = []
+            self._summarized_at = float("-inf")
+        # Before the first deployment is complete, there is nothing to back up.
+        is_deployed = self._ledger.deployed is not None
+        if connected:
+            # The plan with the oldest run comes first, so that no plan keeps another from running.
+            for runner in sorted(self._runners, key=_start_of_latest_run):
                 runner.step(now)
-        if deployed:
+                if is_deployed and self._should_start(runner, now):
+                    yield from self._start_run(runner.book, now)
+                    runner.step(now)
+        if is_deployed:
             self.sum_up(now)
 
-    def take(self, seen: Mapping[BackupOf, Seen]) -> None:
-        """Go by the backups that exist, from this step on."""
-        note_seen(self._ledger, seen)
-        self._looked = float("-inf")
+    def take(self, searches: Mapping[BackupOf, Seen]) -> None:
+        """Store which of the recorded backups a check of the repositories has really found."""
+        note_seen(self._ledger, searches)
+        self._summarized_at = float("-inf")
 
     def impossible(self) -> dict[BackupOf, str]:
-        """Return the backups without a repository, with the reason."""
+        """Return a message for each backup whose repository the service cannot use."""
         if self._repositories is None:
             return {}
         return without_repository(self._ledger.service, self._repositories)
 
+    def _should_start(self, runner: Runner, now: float) -> bool:
+        if not self._is_due(runner.book, now):
+            return False
+        return runner.lets_next_start(now) and not runner.book.why_all_forbidden()
+
     def _is_due(self, book: RunBook, now: float) -> bool:
-        log, record = book.log, self._ledger.backups.get(book.task)
+        log = book.log
+        record = self._ledger.backups.get(book.task)
         if not book.is_scheduled or log.suspended or record is None:
             return False
-        if now < self._refused.get(book.plan, 0.0):
+        if now < self._retry_start_at.get(book.plan, 0.0):
             return False
-        since = log.due_from if log.runs or not log.due_from else max(log.due_from, record.since)
+        counted_from = log.due_from
+        if not log.runs and log.due_from:
+            # The first run counts from when there was something to back up. 0 means "at once".
+            counted_from = max(log.due_from, record.since)
         if book.verifies:
-            return bool(record.existing) and since + book.backup.verify_every <= now
-        return next_time(book.backup.schedule, since) <= now
+            return bool(record.existing) and counted_from + book.backup.verify_every <= now
+        return next_time(book.backup.schedule, counted_from) <= now
 
-    def _start(self, book: RunBook, now: float) -> Iterator[Effect]:
-        before = book.log.latest
+    def _start_run(self, book: RunBook, now: float) -> Iterator[Effect]:
+        """Give the command to start the plan, and yield its effects except for the reply."""
+        previous_run = book.log.latest
         effects = self._carry_out(StartPlan(book.plan, by=BY_SCHEDULE), now)
-        if book.log.latest is before:
-            self._refused[book.plan] = now + LOOK_SECONDS
-        yield from (each for each in effects if not isinstance(each, Reply))
+        was_refused = book.log.latest is previous_run
+        if was_refused:
+            self._retry_start_at[book.plan] = now + RETRY_START_SECONDS
+        yield from (effect for effect in effects if not isinstance(effect, Reply))
 
     def sum_up(self, now: float) -> None:
-        """Bring the records of the last good backups up to date, and what is said of them."""
-        ledger, books = self._ledger, [runner.book for runner in self._runners or ()]
+        """Renew the backups' records and the findings, after an urgent change or an interval."""
+        ledger = self._ledger
+        books = [runner.book for runner in self._runners or ()]
         if not books:
             return
-        many = any(book.pod.count > MANY for book in books)
+        has_many_instances = any(book.pod.count > MANY_INSTANCES for book in books)
         logs = [book.log for book in books]
-        urgent = logs != self._logs or (not many and ledger.results is not self._results)
-        if not urgent and now - self._looked < FAULT_SECONDS:
+        has_new_results = ledger.results is not self._summarized_results
+        is_urgent = logs != self._summarized_logs or (has_new_results and not has_many_instances)
+        if not is_urgent and now - self._summarized_at < SUMMARY_SECONDS:
             return
-        self._logs, self._results, self._looked = logs, ledger.results, now
-        note_renewed(ledger, now)  # the policy may have got the rule
-        summed = dict(ledger.backups)
+        self._summarized_logs = logs
+        self._summarized_results = ledger.results
+        self._summarized_at = now
+
+        note_renewed(ledger, now)  # the policy may just have got the rule `max-backup-age`
+        records = dict(ledger.backups)
         for book in books:
-            record = summed.get(book.task) or BackupRecord(book.task, now)
-            summed[book.task] = _with_results(record, book)
-        if urgent or now - self._summed >= LOOK_SECONDS:
-            self._summed = now
-            for record in summed.values():
+            record = records.get(book.task) or BackupRecord(book.task, now)
+            add_results = _with_last_tests if book.verifies else _with_last_backups
+            records[book.task] = add_results(record, book)
+        if is_urgent or now - self._stored_at >= STORE_SECONDS:
+            self._stored_at = now
+            for record in records.values():
                 if record != ledger.backups.get(record.plan):
                     ledger.put_backup(record)
-        found = [each for book in books for each in failures(book, now)]
-        found += backup_faults(ledger.service, summed, now)
-        found += (
-            Finding(FindingKind.NO_REPOSITORY, of, now, why)
-            for of, why in self.impossible().items()
-        )
-        found += (each for book in books for each in remarks(book, now))
-        found += suspended(ledger, now)
-        before = {(each.kind, each.of): each.since for each in self.findings}
-        self.findings = tuple(
-            each._replace(since=min(each.since, before.get((each.kind, each.of), now)))
-            for each in {each.text: each for each in found}.values()
-        )
+        self._set_findings(self._collect_findings(books, records, now), now)
+
+    def _collect_findings(
+        self, books: Sequence[RunBook], records: Mapping[str, BackupRecord], now: float
+    ) -> list[Finding]:
+        findings: list[Finding] = []
+        for book in books:
+            findings += failures(book, now)
+        findings += backup_faults(self._ledger.service, records, now)
+        for subject, message in self.impossible().items():
+            findings.append(Finding(FindingKind.NO_REPOSITORY, subject, now, message))
+        for book in books:
+            findings += remarks(book, now)
+        findings += suspended(self._ledger, now)
+        return findings
+
+    def _set_findings(self, findings: Sequence[Finding], now: float) -> None:
+        """Keep one finding for each text. A finding that continues keeps its earlier start."""
+        previous_since = {(finding.kind, finding.of): finding.since for finding in self.findings}
+        finding_by_text = {finding.text: finding for finding in findings}
+        renewed = []
+        for finding in finding_by_text.values():
+            since = min(finding.since, previous_since.get((finding.kind, finding.of), now))
+            renewed.append(finding._replace(since=since))
+        self.findings = tuple(renewed)
 
 
-def _waits_since(runner: Runner) -> float:
-    latest = runner.book.log.latest
-    return latest.began if latest is not None else 0.0
+def _start_of_latest_run(runner: Runner) -> float:
+    latest_run = runner.book.log.latest
+    return latest_run.began if latest_run is not None else 0.0
 
 
-def _with_results(record: BackupRecord, book: RunBook) -> BackupRecord:
-    """Return the record with the last good backups, or the last test restores that decide."""
-    made, trials, left = dict(record.made), dict(record.trials), dict(record.left)
-    for known in book.recorded():
-        name, last = known.instance, known.last
-        if not book.verifies:
-            if known.good is not None and known.good.began > made.get(name, 0.0):
-                made[name] = known.good.began
-                left.pop(name, None)
-        elif last is not None and (name not in trials or last.began >= trials[name].at):
-            alike = list(trials) if book.backup.member else [name]
-            before = max((trials[n] for n in alike if n in trials), key=_at, default=Trial(0.0))
-            if last.trouble in OF_THE_BACKUP and last.code is not ResultCode.VERIFIED:
-                which = before.fault.subject if before.fault else last.backup_id
-                trials[name] = Trial(last.began, Cause(CauseCode.TRIAL_FAILED, last.words, which))
-            elif last.code is ResultCode.VERIFIED and _clears(book, name, last, before.fault):
-                trials[name] = Trial(last.began)
-    return replace(record, made=made, trials=trials, left=left)
+def _with_last_backups(record: BackupRecord, book: RunBook) -> BackupRecord:
+    """Return the record with the time at which each instance's last good backup began."""
+    made_at = dict(record.made)
+    newest_remaining = dict(record.left)  # only of instances whose last backup is lost
+    for results in book.recorded():
+        name = results.instance
+        if results.good is not None and results.good.began > made_at.get(name, 0.0):
+            made_at[name] = results.good.began
+            newest_remaining.pop(name, None)
+    return replace(record, made=made_at, left=newest_remaining)
 
 
-def _at(trial: Trial) -> float:
-    return trial.at
+def _with_last_tests(record: BackupRecord, book: RunBook) -> BackupRecord:
+    """Return the record with each instance's last test restore that showed a good or bad backup.
+
+    A test that failed for another reason, such as an unreachable repository, changes nothing.
+    """
+    tests = dict(record.trials)
+    for results in book.recorded():
+        name = results.instance
+        last_try = results.last
+        if last_try is None or (name in tests and last_try.began < tests[name].at):
+            continue
+        earlier_fault = _latest_test_fault(book, tests, name)
+        if last_try.code is ResultCode.VERIFIED:
+            if _clears_fault(book, name, last_try, earlier_fault):
+                tests[name] = Trial(last_try.began)
+        elif last_try.trouble in OF_THE_BACKUP:  # the try's failure code
+            # The fault's subject is the backup that an operator chose for the first failed test.
+            backup_id = earlier_fault.subject if earlier_fault else last_try.backup_id
+            fault = Cause(CauseCode.TRIAL_FAILED, last_try.words, backup_id)
+            tests[name] = Trial(last_try.began, fault)
+    return replace(record, trials=tests)
 
 
-def _clears(book: RunBook, name: str, passed: Result, fault: Cause | None) -> bool:
-    """Return whether a test speaks for what has failed before: that of an older backup does not.
-    The subject of the fault is the backup that an operator had chosen."""
-    if fault is None or passed.backup_id in ("", fault.subject):
+def _latest_test_fault(book: RunBook, tests: Mapping[str, Trial], name: str) -> Cause | None:
+    """Return why the latest recorded test of the instance's data failed, or None if it did not."""
+    if book.backup.member:  # one instance backs up for all, so all tests are of the same data
+        latest_test = max(tests.values(), key=lambda test: test.at, default=None)
+    else:
+        latest_test = tests.get(name)
+    return latest_test.fault if latest_test is not None else None
+
+
+def _clears_fault(book: RunBook, name: str, passed_test: Result, fault: Cause | None) -> bool:
+    """Return whether a test restore that has passed makes up for the earlier failed test.
+
+    It does if it tested the backup that had failed, or the newest backup. The test of an older
+    backup does not. A test without a `backup_id` takes the newest backup.
+    """
+    if fault is None or passed_test.backup_id in ("", fault.subject):
         return True
-    makers = book.names() if book.backup.member else [name]
-    known = filter(None, (book.ledger.results.get((book.task, each)) for each in makers))
-    last = max(filter(None, (each.good for each in known)), key=lambda r: r.run, default=None)
-    return last is None or last.backup_id in ("", passed.backup_id)
+    last_backups = []
+    for maker in book.names() if book.backup.member else [name]:
+        results = book.ledger.results.get((book.task, maker))
+        if results is not None and results.good is not None:
+            last_backups.append(results.good)
+    newest = max(last_backups, key=lambda result: result.run, default=None)
+    return newest is None or newest.backup_id in ("", passed_test.backup_id)

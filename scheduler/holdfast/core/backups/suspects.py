@@ -1,4 +1,9 @@
-"""Finds the members whose own data may be damaged, so that the others back up first."""
+"""Finds the instances whose data may be damaged, so that other instances make the next backup.
+
+With `member` in svc.yml, all instances have the same data, and one instance backs up for all. If
+its backup then fails a test restore, that instance's own copy may be damaged. Its next backup would
+be just as bad. So the runner asks such a *suspect* last.
+"""
 
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.backups.run_book import RunBook
@@ -7,45 +12,61 @@ from holdfast.service.model import trial_plan
 
 
 def suspects(book: RunBook) -> set[str]:
-    """Return the members whose last backup has failed its last test restore.
+    """Return the instances whose last backup has failed its last test restore.
 
-    Only a failure of `restore` or `verify` counts. Damage in the repository is not the member's.
+    Only a failure of the commands `restore` or `verify` counts. Damage in the repository says
+    nothing about the instance. `book` has the records of the backup's plan.
     """
     if book.verifies or not book.backup.member:
         return set()
-    plan, names = trial_plan(book.backup.name), book.names()
-    made = [
-        (name, result)
-        for name in names
-        for result in _kept(book.known(name))
-        if result.code is ResultCode.MADE
-    ]
-    trials = filter(None, (book.ledger.results.get((plan, name)) for name in names))
-    found: set[str] = set()
-    for trial in sorted((each for known in trials for each in _kept(known)), key=_began):
-        tested = [(name, backup) for name, backup in made if _could_test(trial, backup)]
-        if not tested:
+    backups = _made_backups(book)
+    suspected: set[str] = set()
+    for test in _test_restores_oldest_first(book):
+        candidates = [(name, backup) for name, backup in backups if _could_test(test, backup)]
+        if not candidates:
             continue
-        name, backup = max(tested, key=lambda each: each[1].began)
-        if backup != book.known(name).good:
-            continue
-        if trial.code is ResultCode.VERIFIED:
-            found.discard(name)
-        elif trial.trouble == Trouble.COMMAND_FAILED:
-            found.add(name)
-    return found
+        maker, tested_backup = max(candidates, key=lambda candidate: candidate[1].began)
+        if tested_backup != book.known(maker).good:
+            continue  # the instance has made another backup since
+        if test.code is ResultCode.VERIFIED:
+            suspected.discard(maker)
+        elif test.trouble == Trouble.COMMAND_FAILED:  # `trouble` is the stored failure code
+            suspected.add(maker)
+    return suspected
 
 
-def _kept(known: InstanceResults) -> list[Result]:
-    return [each for each in (*known.results, known.last, known.good) if each is not None]
+def _made_backups(book: RunBook) -> list[tuple[str, Result]]:
+    """Return the instance and the result of each recorded try that has made a backup."""
+    backups = []
+    for name in book.names():
+        for result in _stored_results(book.known(name)):
+            if result.code is ResultCode.MADE:
+                backups.append((name, result))
+    return backups
 
 
-def _began(result: Result) -> float:
-    return result.began
+def _test_restores_oldest_first(book: RunBook) -> list[Result]:
+    """Return the recorded results of the test restores of all instances."""
+    test_plan = trial_plan(book.backup.name)
+    tests: list[Result] = []
+    for name in book.names():
+        results = book.ledger.results.get((test_plan, name))
+        if results is not None:
+            tests += _stored_results(results)
+    return sorted(tests, key=lambda test: test.began)
 
 
-def _could_test(trial: Result, backup: Result) -> bool:
-    """A test restore without an id takes the newest backup that is complete when it begins."""
-    if trial.backup_id:
-        return trial.backup_id == backup.backup_id
-    return backup.ended <= trial.began
+def _stored_results(results: InstanceResults) -> list[Result]:
+    """Return an instance's recent results, its last one and its last success. They may repeat."""
+    candidates = (*results.results, results.last, results.good)
+    return [result for result in candidates if result is not None]
+
+
+def _could_test(test: Result, backup: Result) -> bool:
+    """Return whether the test restore may have read the backup.
+
+    A test restore without an id takes the newest backup that is complete when the test begins.
+    """
+    if test.backup_id:
+        return test.backup_id == backup.backup_id
+    return backup.ended <= test.began

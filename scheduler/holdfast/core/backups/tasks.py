@@ -1,4 +1,9 @@
-"""Prepares the task of a backup for a turn, and ends it."""
+"""Finds, resets and kills a task that is launched on demand, such as the task of a backup.
+
+These functions only change the task's record in the ledger (the service's records in memory).
+Other parts of the core then send the launch or the kill to Mesos. `name` is always the name of a
+pod instance, such as `db-0`.
+"""
 
 from dataclasses import replace
 
@@ -7,33 +12,39 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Task
 
 KILL_SECONDS = 10.0
-"""So long after its grace period a killed task no longer keeps the server from starting."""
+"""This long after its grace period, a killed task no longer keeps the server from starting."""
 
 
-def task_of(ledger: Ledger, name: str, task: str) -> Task | None:
-    """Return the last launch of that task in the instance."""
+def task_of(ledger: Ledger, name: str, task_name: str) -> Task | None:
+    """Return the record of the task's last launch in the instance, or None if there is none."""
     pod = ledger.pods.get(name)
-    return pod.task(task) if pod is not None else None
+    return pod.task(task_name) if pod is not None else None
 
 
 def forgive(ledger: Ledger, name: str, task_name: str) -> None:
-    """Let the task start without a pause: whoever gives it a turn decides on retries."""
+    """Clear the failure count and the backoff of an ended task, so that it can start at once.
+
+    The code that asks for the task's launches has its own rules for retries.
+    """
     task = task_of(ledger, name, task_name)
     if task is not None and task.dead and (task.failures or task.not_before):
         ledger.put_pod(ledger.pods[name].with_task(replace(task, failures=0, not_before=0.0)))
 
 
-def end_task(ledger: Ledger, name: str, task_name: str, why: str, now: float) -> None:
-    """Have the task killed, if it may run. Its `not_before` is when nobody waits for that any more.
-
-    Clients do not use it, so it is not ready, and `shutdown-delay` does not apply.
-    """
+def end_task(ledger: Ledger, name: str, task_name: str, reason: str, now: float) -> None:
+    """Have the task killed, unless it has ended."""
     task = task_of(ledger, name, task_name)
     if task is None or task.dead:
         return
     pod = ledger.pods[name]
     specs = ledger.spec_of(pod).tasks
-    grace = next((spec.kill_grace_period for spec in specs if spec.name == task_name), 0)
-    stopping = task.stopping or Cause(CauseCode.PLAN_STOPPED, why)
-    ended = replace(task, stopping=stopping, ready=False, not_before=now + grace + KILL_SECONDS)
-    ledger.put_pod(pod.with_task(ended))
+    grace_seconds = next((spec.kill_grace_period for spec in specs if spec.name == task_name), 0)
+    stopping_task = replace(
+        task,
+        stopping=task.stopping or Cause(CauseCode.PLAN_STOPPED, reason),
+        # Clients do not use this task. If it is not ready, `shutdown-delay` does not apply.
+        ready=False,
+        # After this time, a stopped server no longer waits for the task's end.
+        not_before=now + grace_seconds + KILL_SECONDS,
+    )
+    ledger.put_pod(pod.with_task(stopping_task))

@@ -1,4 +1,21 @@
-"""One try of one instance, from its turn to its result."""
+"""Follows one try of a backup or test restore in one pod instance, from its turn to its result.
+
+A *run* is one execution of a backup plan. The plan's runner gives each instance its *turn* with
+`begin_try`, and then calls `advance_try` in each step of the core. A try has three stages:
+
+1. It waits. Its turn is in the ledger (the service's records in memory), and asks the core to
+   launch the backup's task. With `snapshot: stop`, a check and the server's stop come first.
+2. It has *begun*: the task was launched, or the server was stopped. Its time limit runs.
+3. It has ended. Its result is stored, and its turn is removed.
+
+Some stored fields have short names. In a result, `trouble` is the failure code, `words` is the
+message, and `at` is when the turn was given. A run's `rest` is None while the run gives turns, and
+afterwards the result code for the instances that got none.
+
+With `member` in svc.yml, one instance backs up for all. An instance in which that shell command
+fails leaves the backup to another instance (result LEFT). A try with `anyone` skips the command.
+`after` is the shell command that undoes the preparations for a backup, such as a lock.
+"""
 
 from dataclasses import replace
 
@@ -12,7 +29,7 @@ from holdfast.core.plans.backup_runs import run_id
 from holdfast.core.records.causes import CauseCode, reported
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.pods import Task
-from holdfast.core.records.runs import Result, ResultCode, Run
+from holdfast.core.records.runs import InstanceResults, Result, ResultCode, Run
 from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.core.records.turns import RunId, Turn
 from holdfast.core.tasks.backup_end import after_not_run, backup_end, owing_after
@@ -21,177 +38,261 @@ from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ANY_MEMBER, TRIAL
 
 BLAMED_SECONDS = 15.0
-"""The kernel may end the backup first, and Mesos then the server: at most so much later."""
+"""A server that runs out of memory up to this long after a failed try counts as killed by the try.
+
+The kernel may kill the backup first, and Mesos the server a little later.
+"""
 
 WORDS_SECONDS = 15.0
-"""How long a result waits for the id or the cause, if a reconciliation has told of the end."""
+"""How long a try waits for its task's exit message, if only a reconciliation reported the end.
 
-_NEVER_RAN = (TaskState.DROPPED, TaskState.GONE)
+That message has the backup's id or the cause of the failure.
+"""
 
-_AFTER_FAULT = (
-    *(CauseCode.ESSENTIAL_FAILED, CauseCode.POLICY_REPLACE),
-    *(CauseCode.MARKED_GONE, CauseCode.FAILED_OVER),
+_MAX_DROPPED_LAUNCHES = 2
+"""While the server is stopped for a try, the try fails only after this many dropped launches."""
+
+_NEVER_RAN_STATES = (TaskState.DROPPED, TaskState.GONE)
+"""The states in which an ended task counts as never having run."""
+
+_INVOLUNTARY_CAUSES = (
+    CauseCode.ESSENTIAL_FAILED,
+    CauseCode.POLICY_REPLACE,
+    CauseCode.MARKED_GONE,
+    CauseCode.FAILED_OVER,
 )
-"""Nobody has asked for a stop or a replacement with one of these causes."""
+"""The causes of a stop or a replacement that follow from a failure, and not from a request."""
 
 
 def begin(book: RunBook, name: str, run: Run, now: float) -> None:
-    """Give the instance its turn."""
-    known, task = book.known(name), task_of(book.ledger, name, book.task)
-    before = run.result(known)
-    tries = before.tries + 1
-    if task is not None and (last := RunId.of(task))[:2] == (book.plan, run.number):
-        tries = max(tries, last.attempt + 1)
+    """Give the instance its turn in the run, and store a running result."""
+    results = book.known(name)
+    previous = run.result(results)
+    try_number = previous.tries + 1
+    task = task_of(book.ledger, name, book.task)
+    if task is not None:
+        # Never reuse the number of the task's last launch, or its end would count for this try.
+        last_launch = RunId.of(task)
+        if last_launch.plan == book.plan and last_launch.number == run.number:
+            try_number = max(try_number, last_launch.attempt + 1)
     result = Result(
-        run.number, ResultCode.RUNNING, tries, now, backup_id=run.backup_id, anyone=before.anyone
+        run.number,
+        ResultCode.RUNNING,
+        tries=try_number,
+        at=now,
+        backup_id=run.backup_id,
+        anyone=previous.anyone,
     )
-    book.put(known, result)
+    book.put(results, result)
     forgive(book.ledger, name, book.task)
     set_turn(book, name, result)
 
 
 def set_turn(book: RunBook, name: str, result: Result) -> None:
-    """Have the task launched for the try, unless it was."""
-    orders = book.orders
-    parameters = dict(orders.parameters) if orders.run == result.run else {}
-    parameters |= {ANY_MEMBER: "true"} if result.anyone else {}
-    parameters |= {TRIAL: result.backup_id} if result.backup_id else {}
-    run = run_id(book.plan, result)
-    turn = Turn(book.task, run, result.deadline, parameters, seconds=book.timeout)
+    """Put the try's turn into the ledger. The core launches the task once for it."""
+    overrides = book.orders
+    # The overrides have the operator's parameters of the latest run only.
+    parameters = dict(overrides.parameters) if overrides.run == result.run else {}
+    if result.anyone:
+        parameters[ANY_MEMBER] = "true"
+    if result.backup_id:
+        parameters[TRIAL] = result.backup_id  # the backup that a test restore reads
+    task_run = run_id(book.plan, result)
+    turn = Turn(book.task, task_run, result.deadline, parameters, seconds=book.timeout)
     book.ledger.set_turn(name, book.plan, turn)
 
 
-def _launched(book: RunBook, name: str, result: Result) -> Task | None:
+def _launched_task(book: RunBook, name: str, result: Result) -> Task | None:
+    """Return the backup's task if its last launch was for this try; otherwise None."""
     task = task_of(book.ledger, name, book.task)
     return task if task is not None and task.run == run_id(book.plan, result) else None
 
 
-def follow(book: RunBook, checks: BackupChecks, name: str, at_work: float, now: float) -> None:
-    """Note how far the try of the instance is, and end it at its deadline.
+def follow(
+    book: RunBook, checks: BackupChecks, name: str, last_active_at: float, now: float
+) -> None:
+    """Record the progress of the instance's running try, and end the try if it is over.
 
-    `at_work` is when another instance was last at work, which may be why this one has not begun.
+    `last_active_at` is when any try of the plan was last at work. This try may have had to wait for
+    that one, so the time until then does not count against its wait for a start.
     """
-    ledger, result = book.ledger, book.known(name).running
+    result = book.known(name).running
     assert result is not None
-    task = _launched(book, name, result)
-    stopped = book.stops and is_stopped_for_backup(ledger.pods.get(name))
-    if not result.began and (task is not None or stopped):
-        began = task.launched if task is not None else now
-        result = replace(result, began=began, deadline=began + book.timeout)
-        # The check has asked `member`, which may need the server. A task from before asks itself.
-        if book.stops and book.backup.member and task is None:
-            result = replace(result, anyone=True)
-        book.put(book.known(name), result)
-        set_turn(book, name, result)
+    task = _launched_task(book, name, result)
+    is_server_stopped = book.stops and is_stopped_for_backup(book.ledger.pods.get(name))
+    if not result.began and (task is not None or is_server_stopped):
+        result = _mark_as_begun(book, name, result, task, now)
         checks.forget(name, of_restores=False)
-    if not result.began:
-        _wait(book, checks, name, result, at_work, now)
-    elif task and lacks_words(task) and now < min(task.since + WORDS_SECONDS, result.deadline):
-        return
-    elif task is not None and task.dead:
-        # While the server is down anyway, a launch that was dropped is repeated.
-        if not (stopped and task.state is TaskState.DROPPED and task.failures < 2):
-            _ended(book, name, result, task, now)
+    if result.began:
+        _advance_begun_try(book, name, result, task, is_server_stopped, now)
+    else:
+        _advance_waiting_try(book, checks, name, result, last_active_at, now)
+
+
+def _mark_as_begun(
+    book: RunBook, name: str, result: Result, task: Task | None, now: float
+) -> Result:
+    """Store and return the result with its start and its deadline."""
+    began = task.launched if task is not None else now
+    result = replace(result, began=began, deadline=began + book.timeout)
+    if book.stops and book.backup.member and task is None:
+        # The check before the stop has run `member`, which may need the server. So the task must
+        # skip that command. A task that is launched already runs the command itself.
+        result = replace(result, anyone=True)
+    book.put(book.known(name), result)
+    set_turn(book, name, result)
+    return result
+
+
+def _advance_begun_try(
+    book: RunBook, name: str, result: Result, task: Task | None, is_server_stopped: bool, now: float
+) -> None:
+    """End the try if its task has ended, has vanished or is unreachable, or if its time is up."""
+    if task is not None and lacks_words(task):
+        wait_until = min(task.since + WORDS_SECONDS, result.deadline)
+        if now < wait_until:
+            return
+    if task is not None and task.dead:
+        # While the server is down anyway, the core repeats a launch that Mesos has dropped.
+        may_relaunch = task.state is TaskState.DROPPED and task.failures < _MAX_DROPPED_LAUNCHES
+        if not (is_server_stopped and may_relaunch):
+            _on_task_ended(book, name, result, task, now)
         elif now >= result.deadline:
             _time_out(book, name, result, now)
     elif now >= result.deadline:
         _time_out(book, name, result, now)
-    elif task is None and not stopped:
-        _replaced(book, name, result, now)
+    elif task is None and not is_server_stopped:
+        _on_task_vanished(book, name, result, now)
     elif task is not None and task.uncertain and now - task.since >= limits.UNREACHABLE_SECONDS:
-        end_task(ledger, name, book.task, "its agent was unreachable", now)
-        words = "its agent is unreachable"
-        if book.backup.after and not book.verifies:
-            words += f". {after_not_run(book.backup.name, name)}"
-        _fail(book, name, result, Trouble.OTHER, words, now)
+        _give_up_unreachable(book, name, result, now)
 
 
-def _wait(
-    book: RunBook, checks: BackupChecks, name: str, result: Result, at_work: float, now: float
+def _advance_waiting_try(
+    book: RunBook,
+    checks: BackupChecks,
+    name: str,
+    result: Result,
+    last_active_at: float,
+    now: float,
 ) -> None:
-    """It has its turn, but has neither been stopped nor has the task been launched."""
-    run, latest = book.log.run(result.run), book.log.latest
+    """End a try that has not begun, if it cannot or should not begin any more."""
+    run = book.log.run(result.run)
     assert run is not None
     answer = checks.known(name, book.backup.name) if book.stops else None
-    why = book.why_down(name)
-    if why and answer is not None and answer.trouble is Trouble.UNDECIDED:
-        answer = None  # it is checked again when it serves
+    down_reason = book.why_down(name)
+    if down_reason and answer is not None and answer.trouble is Trouble.UNDECIDED:
+        answer = None  # the check could not run, and is repeated when the instance serves
+    cannot_begin = bool(down_reason) or book.is_paused
+    run_gives_turns = run is book.log.latest and run.rest is None
+
     if answer is not None and answer.trouble is Trouble.LEFT_TO_ANOTHER:
         checks.forget(name, of_restores=False)
         _finish(book, name, replace(result, code=ResultCode.LEFT, ended=now))
     elif answer is not None and answer.verdict is Verdict.NO and answer.trouble is not None:
         checks.forget(name, of_restores=False)
         _fail(book, name, result, answer.trouble, f"it was not stopped: {answer.words}", now)
-    elif (why or book.is_paused) and run is latest and run.rest is None:
-        _put(book, name, replace(result, code=ResultCode.WAITING, tries=result.tries - 1))
-    elif why or book.is_paused or run.rest is ResultCode.LEFT:
-        code = ResultCode.DOWN if why else ResultCode.CANCELLED
-        code = ResultCode.LEFT if run.rest is ResultCode.LEFT else code
-        _put(book, name, replace(result, code=code, ended=now, words=why))
-    elif now - max(result.at, at_work) >= limits.wait_for_start(run):
-        what = "it was not allowed to stop" if book.stops else "its task was not launched"
-        words = f"{what} for {duration(limits.wait_for_start(run))}"
-        _fail(book, name, result, Trouble.TIMED_OUT, words, now)
+    elif cannot_begin and run_gives_turns:
+        # The instance goes back into the queue, and this try does not count.
+        _end_turn(book, name, replace(result, code=ResultCode.WAITING, tries=result.tries - 1))
+    elif cannot_begin or run.rest is ResultCode.LEFT:
+        if run.rest is ResultCode.LEFT:  # another instance has done the work for all
+            code = ResultCode.LEFT
+        else:
+            code = ResultCode.DOWN if down_reason else ResultCode.CANCELLED
+        _end_turn(book, name, replace(result, code=code, ended=now, words=down_reason or ""))
+    elif now - max(result.at, last_active_at) >= limits.wait_for_start(run):
+        problem = "it was not allowed to stop" if book.stops else "its task was not launched"
+        message = f"{problem} for {duration(limits.wait_for_start(run))}"
+        _fail(book, name, result, Trouble.TIMED_OUT, message, now)
 
 
 def _time_out(book: RunBook, name: str, result: Result, now: float) -> None:
-    words = f"it was not complete after {duration(result.deadline - result.began)} (`timeout`)"
-    if _launched(book, name, result) is not None:
-        end_task(book.ledger, name, book.task, words, now)
-        if book.backup.after and not book.verifies:  # or the task would have ended by itself
-            words += f". `after` has NOT ended, so {name} may still be locked or paused"
-    _fail(book, name, result, Trouble.TIMED_OUT, words, now)
+    """Kill the task of a try that has passed its deadline, and fail the try."""
+    message = f"it was not complete after {duration(result.deadline - result.began)} (`timeout`)"
+    if _launched_task(book, name, result) is not None:
+        end_task(book.ledger, name, book.task, message, now)
+        # The task knows the deadline too. If `after` had ended, the task would have ended itself.
+        if book.backup.after and not book.verifies:
+            message += f". `after` has NOT ended, so {name} may still be locked or paused"
+    _fail(book, name, result, Trouble.TIMED_OUT, message, now)
 
 
-def cancel(book: RunBook, name: str, code: ResultCode, why: str, now: float) -> None:
-    """End the try of the instance because an operator or the policy wants that."""
+def _give_up_unreachable(book: RunBook, name: str, result: Result, now: float) -> None:
+    end_task(book.ledger, name, book.task, "its agent was unreachable", now)
+    message = "its agent is unreachable"
+    if book.backup.after and not book.verifies:
+        message += f". {after_not_run(book.backup.name, name)}"
+    _fail(book, name, result, Trouble.OTHER, message, now)
+
+
+def cancel(book: RunBook, name: str, code: ResultCode, reason: str, now: float) -> None:
+    """End the instance's running try with `code`, and kill its task. That is no failure."""
     result = book.known(name).running
     assert result is not None
-    if _launched(book, name, result) is not None:
-        end_task(book.ledger, name, book.task, why, now)
-    _put(book, name, replace(result, code=code, ended=now, words=why))
+    if _launched_task(book, name, result) is not None:
+        end_task(book.ledger, name, book.task, reason, now)
+    _end_turn(book, name, replace(result, code=code, ended=now, words=reason))
 
 
-def _replaced(book: RunBook, name: str, result: Result, now: float) -> None:
-    """The instance no longer has the task of the try."""
-    words = "the instance was restarted or replaced"
-    left = (each for each in book.ledger.retired.values() if each.pod == name)
-    left = (each for each in left if each.reason.code is not CauseCode.HALF_COPY)
-    if any(each.at >= result.began and each.reason.code not in _AFTER_FAULT for each in left):
-        _break_off(book, name, result, words, now)
+def _on_task_vanished(book: RunBook, name: str, result: Result, now: float) -> None:
+    """End a try whose task is no longer in the instance's record."""
+    message = "the instance was restarted or replaced"
+    if _was_replaced_on_request(book, name, since=result.began):
+        _interrupt(book, name, result, message, now)
     else:
-        _fail(book, name, result, Trouble.STOPPED, words, now)
+        _fail(book, name, result, Trouble.STOPPED, message, now)
 
 
-def _was_asked_to_stop(task: Task) -> bool:
-    has_failed = task.failed is not None and task.failed.at == task.since
-    return task.stopping is not None and task.stopping.code not in _AFTER_FAULT and not has_failed
+def _was_replaced_on_request(book: RunBook, name: str, since: float) -> bool:
+    """Return whether the instance has left a reservation since then, and not after a failure."""
+    for retired in book.ledger.retired.values():
+        cause = retired.reason.code
+        # HALF_COPY is the abandoned target of a move. The instance never ran there.
+        if retired.pod != name or cause is CauseCode.HALF_COPY:
+            continue
+        if retired.at >= since and cause not in _INVOLUNTARY_CAUSES:
+            return True
+    return False
 
 
-def _break_off(book: RunBook, name: str, result: Result, words: str, now: float) -> None:
-    """End a try that was stopped on request, which is no failure. The instance waits for another
-    turn, unless its server would be stopped a second time."""
+def _was_stopped_on_request(task: Task) -> bool:
+    """Return whether the task ended by a voluntary stop, and not by a failure."""
+    if task.stopping is None or task.stopping.code in _INVOLUNTARY_CAUSES:
+        return False
+    ended_by_failure = task.failed is not None and task.failed.at == task.since
+    return not ended_by_failure
+
+
+def _interrupt(book: RunBook, name: str, result: Result, message: str, now: float) -> None:
+    """End a try that was stopped on request, for example by `pod restart`. That is no failure.
+
+    The instance waits for another turn, unless its server would have to stop a second time.
+    """
     run = book.log.run(result.run)
     assert run is not None
-    if result.trouble:  # its server has run out of memory before
-        _fail(book, name, result, Trouble.STOPPED, words, now)
+    if result.trouble:  # the server had already run out of memory during this try
+        _fail(book, name, result, Trouble.STOPPED, message, now)
     elif run.rest is None and not book.stops:
         waiting = Result(result.run, ResultCode.WAITING, result.tries, anyone=result.anyone)
-        _put(book, name, waiting)
+        _end_turn(book, name, waiting)
     else:
         code = run.rest or ResultCode.CANCELLED
-        _put(book, name, replace(result, code=code, ended=now, words=words))
+        _end_turn(book, name, replace(result, code=code, ended=now, words=message))
 
 
-def _ended(book: RunBook, name: str, result: Result, task: Task, now: float) -> None:
+def _on_task_ended(book: RunBook, name: str, result: Result, task: Task, now: float) -> None:
+    """End the try with the outcome that its task has reported."""
     end = backup_end(task)
-    if end.caveats:
+    if end.caveats:  # warnings, which a success may have too
         result = replace(result, caveats=end.caveats, words=end.words)
-    if end.trouble is not None and _was_asked_to_stop(task) and not _after_owed(book, name):
-        _break_off(book, name, result, end.words, now)
-    elif end.trouble is not None:
-        words = _took_memory(book) if end.took_server else end.words
-        _fail(book, name, result, end.trouble, words, now, task.state in _NEVER_RAN)
+    if end.trouble is not None:
+        # A stop that kept `after` from running counts as a failure, so that operators see it.
+        if _was_stopped_on_request(task) and not _missed_after_suffix(book, name):
+            _interrupt(book, name, result, end.words, now)
+        else:
+            message = _out_of_memory_message(book) if end.took_server else end.words
+            never_ran = task.state in _NEVER_RAN_STATES
+            _fail(book, name, result, end.trouble, message, now, never_ran)
     elif book.verifies:
         _finish(book, name, replace(result, code=ResultCode.VERIFIED, ended=now))
     elif end.made or result.anyone or not book.backup.member:
@@ -204,89 +305,122 @@ def _fail(
     book: RunBook,
     name: str,
     result: Result,
-    trouble: Trouble,
-    words: str,
+    failure_code: Trouble,
+    message: str,
     now: float,
     never_ran: bool = False,
 ) -> None:
-    code = ResultCode.TIMED_OUT if trouble is Trouble.TIMED_OUT else ResultCode.FAILED
-    failed = replace(result, code=code, ended=now, trouble=int(trouble), words=words)
-    if result.trouble == Trouble.OUT_OF_MEMORY:  # the server's end came first
+    """End the try as failed, and plan a retry if the run allows one.
+
+    `never_ran` says that the task was launched, but did not start.
+    """
+    code = ResultCode.TIMED_OUT if failure_code is Trouble.TIMED_OUT else ResultCode.FAILED
+    failed = replace(result, code=code, ended=now, trouble=int(failure_code), words=message)
+    if result.trouble == Trouble.OUT_OF_MEMORY:
+        # The server ran out of memory before the task ended. Keep that as the cause.
         failed = replace(failed, trouble=result.trouble, words=result.words)
-    if result.began and _launched(book, name, result) is not None:
-        failed = replace(failed, words=failed.words + _after_owed(book, name))
+    if result.began and _launched_task(book, name, result) is not None:
+        failed = replace(failed, words=failed.words + _missed_after_suffix(book, name))
+
+    # A run stops a server only once. The exception is a first try whose task never ran.
+    has_used_its_stop = book.stops and result.began and not (never_ran and result.tries == 1)
     run = book.log.latest
-    was_stopped = book.stops and result.began and not (never_ran and result.tries == 1)
-    if run is not None and run.number == result.run and run.rest is None and not was_stopped:
+    if run is not None and run.number == result.run and run.rest is None and not has_used_its_stop:
         pause = limits.pause_before_retry(run, Trouble(failed.trouble), result.tries, book.verifies)
         if pause is not None:
+            # In this state, `deadline` is the time of the next try.
             failed = replace(failed, code=ResultCode.RETRYING, deadline=now + pause)
     _finish(book, name, failed)
 
 
 def _finish(book: RunBook, name: str, result: Result) -> None:
-    """Store the end of a try, and what follows from it for later ones."""
-    known = replace(book.known(name), last=result)
-    if result.code.is_good and not (book.verifies and result.backup_id):
-        known = replace(known, good=result)
+    """Store the outcome of a try, with its consequences for later tries, and end the turn."""
+    results = replace(book.known(name), last=result)
+    is_test_of_chosen_backup = book.verifies and result.backup_id
+    if result.code.is_good and not is_test_of_chosen_backup:
+        results = replace(results, good=result)
+    # The schedule does not try again with the amount of memory that was too little.
     if result.trouble == Trouble.OUT_OF_MEMORY:
-        known = replace(known, killed_at_mb=book.memory_mb(name))
+        results = replace(results, killed_at_mb=book.memory_mb(name))
     elif result.code.is_good:
-        known = replace(known, killed_at_mb=0.0)
+        results = replace(results, killed_at_mb=0.0)
     if book.stops and result.began:
-        in_vain = known.in_vain + 1 if result.trouble and not result.code.is_good else 0
-        rest = limits.rest_after_stop(result.ended - result.began, in_vain)
-        again = result.code in (ResultCode.RETRYING, ResultCode.LEFT)
-        known = replace(known, in_vain=in_vain, rests_until=0.0 if again else result.ended + rest)
-    book.put(known, result)
+        results = _with_rest_after_stop(results, result)
+    book.put(results, result)
     book.ledger.set_turn(name, book.plan, None)
     forgive(book.ledger, name, book.task)
 
 
-def _put(book: RunBook, name: str, result: Result) -> None:
+def _with_rest_after_stop(results: InstanceResults, result: Result) -> InstanceResults:
+    """Return the results with the time until which the schedule does not stop the server again."""
+    has_failed = result.trouble and not result.code.is_good
+    failed_stops = results.in_vain + 1 if has_failed else 0
+    rest_seconds = limits.rest_after_stop(result.ended - result.began, failed_stops)
+    may_get_another_turn = result.code in (ResultCode.RETRYING, ResultCode.LEFT)
+    rests_until = 0.0 if may_get_another_turn else result.ended + rest_seconds
+    return replace(results, in_vain=failed_stops, rests_until=rests_until)
+
+
+def _end_turn(book: RunBook, name: str, result: Result) -> None:
+    """Store a result that is neither a success nor a failure, and end the turn."""
     book.put(book.known(name), result)
     book.ledger.set_turn(name, book.plan, None)
 
 
 def blame_for_memory(book: RunBook, name: str) -> None:
-    """If a server of the instance ran out of memory during its try, name the try as the cause."""
-    known, pod = book.known(name), book.ledger.pods.get(name)
-    result = known.running or known.last
+    """Name the try as the cause if a server of the instance ran out of memory during the try.
+
+    The server and the backup's task share the memory of one container. Both the server's record and
+    the try's result get a message that says which setting to raise.
+    """
+    results = book.known(name)
+    pod = book.ledger.pods.get(name)
+    result = results.running or results.last
     if pod is None or result is None or not result.began or book.stops:
         return
     if result.ended and not result.trouble:
         return
-    words = _took_memory(book)
+    message = _out_of_memory_message(book)
     for task in pod.tasks:
-        failed = task.failed
-        if task.name == book.task or failed is None or failed.kind is not FailureKind.OUT_OF_MEMORY:
+        if not _is_server_killed_during(book, task, result):
             continue
-        late = result.ended and failed.at > result.ended + BLAMED_SECONDS
-        if not task.dead or failed.at < result.began or late or task.message == reported(words):
-            continue
-        if any(spec.name == task.name and spec.backup for spec in book.pod.tasks):
-            continue
-        told = replace(task, failed=replace(failed, text=words), message=reported(words))
-        pod = pod.with_task(told)
+        if task.message == reported(message):
+            continue  # an earlier call has handled this failure
+        assert task.failed is not None
+        failure = replace(task.failed, text=message)
+        pod = pod.with_task(replace(task, failed=failure, message=reported(message)))
         book.ledger.put_pod(pod)
-        blamed = replace(result, trouble=int(Trouble.OUT_OF_MEMORY), words=words)
-        if result.ended:
-            blamed = replace(blamed, words=words + _after_owed(book, name))
+        blamed = replace(result, trouble=int(Trouble.OUT_OF_MEMORY), words=message)
+        if result.ended:  # make the failure final, which cancels a planned retry
+            blamed = replace(blamed, words=message + _missed_after_suffix(book, name))
             _finish(book, name, replace(blamed, code=ResultCode.FAILED, deadline=0.0))
         else:
             book.put(book.known(name), blamed)
 
 
-def _after_owed(book: RunBook, name: str) -> str:
-    """Return the sentence to add if the backup's last task could not run `after`."""
+def _is_server_killed_during(book: RunBook, task: Task, result: Result) -> bool:
+    """Return whether the task is a server that died for lack of memory during the try."""
+    failure = task.failed
+    if task.name == book.task or failure is None or failure.kind is not FailureKind.OUT_OF_MEMORY:
+        return False
+    if not task.dead or failure.at < result.began:
+        return False
+    if result.ended and failure.at > result.ended + BLAMED_SECONDS:
+        return False
+    is_other_backup = any(spec.name == task.name and spec.backup for spec in book.pod.tasks)
+    return not is_other_backup
+
+
+def _missed_after_suffix(book: RunBook, name: str) -> str:
+    """Return the sentence to append if the backup's last task could not run `after`; else ""."""
     pod = book.ledger.pods.get(name)
-    owing = owing_after(pod, book.ledger.spec_of(pod)) if pod is not None else ()
-    return "".join(f". {words}" for task, words in owing if task.name == book.task)
+    missed = owing_after(pod, book.ledger.spec_of(pod)) if pod is not None else ()
+    return "".join(f". {warning}" for task, warning in missed if task.name == book.task)
 
 
-def _took_memory(book: RunBook) -> str:
-    killed = "" if book.stops else ", and its server was killed"
+def _out_of_memory_message(book: RunBook) -> str:
+    consequence = "" if book.stops else ", and its server was killed"
     return (
-        f"the instance exceeded its memory limit while {book.plan} ran{killed}:"
+        f"the instance exceeded its memory limit while {book.plan} ran{consequence}:"
         f" raise `backups.{book.backup.name}.memory` in svc.yml"
     )

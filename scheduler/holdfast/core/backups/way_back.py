@@ -1,7 +1,17 @@
-"""Tells that a restore fails or takes long, and the commands that lead out of it."""
+"""Describes a restore that fails or takes long, and the commands that lead out of it.
+
+An instance does not serve until its restore has succeeded, and a failed restore is retried without
+end. So the API and the service's status must say what is wrong and what the operator can do: return
+to the previous volumes, restore another backup, or give the restore up.
+
+These functions read a `View`, the immutable snapshot of a service. In an instance's record,
+`source` is the backup that it is being restored from. `home` is where it served before the restore.
+An instance with only a `home` takes part in a restore, but gets its data from a restored peer.
+"""
 
 import shlex
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.backups.give_up import can_give_up, give_up_words
@@ -17,122 +27,172 @@ from holdfast.core.view import STALLED_SECONDS, View
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import PodSpec, backup_task
 
-HOPELESS = frozenset({Trouble.DAMAGED, Trouble.NO_SUCH_BACKUP, Trouble.UNSUPPORTED})
-"""The troubles that no further try ends."""
+PERMANENT_FAILURES = frozenset({Trouble.DAMAGED, Trouble.NO_SUCH_BACKUP, Trouble.UNSUPPORTED})
+"""The failure codes after which no further try can succeed."""
 
-RESTORE_TRIES, SERVER_TRIES = 2, 3
-"""After so many failures it is not a passing one. Servers may fail until their peers are there."""
+RESTORE_TRIES = 2
+"""After this many failures of the restoring task, the problem counts as lasting."""
+
+SERVER_TRIES = 3
+"""The same for the other tasks. A server may fail until its peers have started."""
 
 
 @dataclass(frozen=True, slots=True)
 class FailingRestore:
-    """`text` has the cause and the `commands` that lead out. If it is `lasting`, nobody should wait
-    for it any longer."""
+    """The description of a restore that fails or takes long."""
 
     text: str
+    """The cause, followed by a sentence for each command that leads out."""
     commands: tuple[str, ...]
+    """The command lines that lead out."""
     lasting: bool
+    """Whether the problem is unlikely to end by itself, so that waiting is pointless."""
     cause: str
-    """The beginning of the text, without the commands."""
+    """The beginning of `text`, without the commands."""
+
+
+class _RestoreProblem(NamedTuple):
+    """What is wrong with a restore."""
+
+    phrase: str
+    """The end of a sentence that begins with "the restore of db-0"."""
+    lasting: bool
+    """Whether the problem is unlikely to end by itself."""
 
 
 def failing_restore(view: View, name: str) -> FailingRestore | None:
-    """Return how the restore of the instance fails or takes long; otherwise None."""
+    """Return how the instance's restore fails or takes long. None if it has no such restore."""
     pod = view.pods.get(name)
     if pod is None or not (pod.source or pod.home) or view.uninstalling is not None:
         return None
-    spec = next((each for each in view.service.pods if each.type == pod.type), None)
-    if spec is None or pod.index >= spec.count or (found := _fault(view, pod)) is None:
+    spec = next((spec for spec in view.service.pods if spec.type == pod.type), None)
+    if spec is None or pod.index >= spec.count:
         return None
-    why, lasting = found
-    ways = _ways(view, pod, spec)
-    told = ". ".join(f"{purpose}, type `{command}`" for command, purpose in ways.items())
-    of = f" from backup {pod.source.snapshot}" if pod.source and pod.source.snapshot else ""
-    cause = f"the restore of {name}{of} {why}"
-    return FailingRestore(f"{cause}. {told}", tuple(ways), lasting, cause)
+    task_name = backup_task(pod.source.backup) if pod.source else ""
+    problem = (
+        _missing_backup_problem(view, pod, task_name)
+        or _failing_task_problem(pod, task_name)
+        or _delay_problem(view, pod, task_name)
+    )
+    if problem is None:
+        return None
+    ways_out = _ways_out(view, pod, spec)
+    advice = ". ".join(f"{purpose}, type `{command}`" for command, purpose in ways_out.items())
+    origin = f" from backup {pod.source.snapshot}" if pod.source and pod.source.snapshot else ""
+    cause = f"the restore of {name}{origin} {problem.phrase}"
+    return FailingRestore(f"{cause}. {advice}", tuple(ways_out), problem.lasting, cause)
 
 
-def _fault(view: View, pod: Pod) -> tuple[str, bool] | None:
-    """Return the words that follow "the restore", and whether that lasts."""
-    restores = backup_task(pod.source.backup) if pod.source else ""
-    if pod.source == MARKED:
-        return (
-            "broke off: a volume is half restored, and no backup is known that could fill it",
-            True,
-        )
-    unknown = pod.source is not None and not pod.source.snapshot
-    if unknown and is_half_restored(pod) and not pod.has_live_tasks:
-        return "broke off, and its backup is not known", True
-    if pod.source is not None and restores not in view.service.backups:
-        return f"cannot go on: svc.yml has no `backups.{pod.source.backup}` any more", True
-    for task in filter(_fails, pod.tasks):
-        assert task.failed is not None
-        log = f"`holdfast logs {pod.name} {task.name}` has its output"
-        if task.name != restores:
-            why = (
-                f"fails, because {task.name} does not start: {log}. Mend the cause, and it goes on"
-            )
-            return why, task.failed.times >= SERVER_TRIES
-        if trouble_of(task.failed.trouble) in HOPELESS:
-            return f"cannot succeed, however often it is tried: {log}", True
-        return f"has failed, and is tried again: {log}", task.failed.times >= RESTORE_TRIES
-    if any(task.uncertain for task in pod.tasks):
-        lasting = all(view.at - task.since >= STALLED_SECONDS for task in pod.tasks)
-        return "waits for an unreachable agent", lasting
-    for task in pod.tasks:
-        seconds = view.at - task.since
-        if task.state is not TaskState.RUNNING or task.paused or seconds < STALLED_SECONDS:
-            continue
-        if task.name == restores:
-            return (
-                f"has run for {duration(seconds)}: `holdfast logs {pod.name} {task.name}` has its"
-                f" output. If it hangs, `holdfast pod restart {pod.name}` begins it again",
-                False,
-            )
-        if not task.ready:
-            return f"waits until {task.name} is ready", False
-    since = view.starting.get(pod.name, view.at)
-    if not pod.has_live_tasks and view.at - since >= STALLED_SECONDS:
-        return "finds no room", True
+def _missing_backup_problem(view: View, pod: Pod, restore_task: str) -> _RestoreProblem | None:
+    """Return the problem if the backup is not known, or svc.yml no longer says how to read it."""
+    source = pod.source
+    if source is None:
+        return None
+    if source == MARKED:
+        phrase = "broke off: a volume is half restored, and no backup is known that could fill it"
+        return _RestoreProblem(phrase, lasting=True)
+    if not source.snapshot and is_half_restored(pod) and not pod.has_live_tasks:
+        return _RestoreProblem("broke off, and its backup is not known", lasting=True)
+    if restore_task not in view.service.backups:
+        phrase = f"cannot go on: svc.yml has no `backups.{source.backup}` any more"
+        return _RestoreProblem(phrase, lasting=True)
     return None
 
 
-def _fails(task: Task) -> bool:
-    own = task.failed is not None and task.failed.kind is not FailureKind.AGENT_LOST
-    return own and (task.reached is None or (task.dead and task.failures > 0))
+def _failing_task_problem(pod: Pod, restore_task: str) -> _RestoreProblem | None:
+    """Return the problem if the restoring task fails, or another task of the instance does."""
+    task = next((task for task in pod.tasks if _is_failing(task)), None)
+    if task is None:
+        return None
+    assert task.failed is not None
+    log_hint = f"`holdfast logs {pod.name} {task.name}` has its output"
+    if task.name != restore_task:
+        return _RestoreProblem(
+            f"fails, because {task.name} does not start: {log_hint}."
+            " Mend the cause, and it goes on",
+            lasting=task.failed.times >= SERVER_TRIES,
+        )
+    if trouble_of(task.failed.trouble) in PERMANENT_FAILURES:
+        phrase = f"cannot succeed, however often it is tried: {log_hint}"
+        return _RestoreProblem(phrase, lasting=True)
+    phrase = f"has failed, and is tried again: {log_hint}"
+    return _RestoreProblem(phrase, lasting=task.failed.times >= RESTORE_TRIES)
 
 
-def _ways(view: View, pod: Pod, spec: PodSpec) -> dict[str, str]:
-    """Return the commands that work, each with its purpose."""
+def _is_failing(task: Task) -> bool:
+    """Return whether the task has failed by its own fault, and has not recovered."""
+    if task.failed is None or task.failed.kind is FailureKind.AGENT_LOST:
+        return False
+    never_reached_goal = task.reached is None
+    return never_reached_goal or (task.dead and task.failures > 0)
+
+
+def _delay_problem(view: View, pod: Pod, restore_task: str) -> _RestoreProblem | None:
+    """Return the problem if the restore waits for an agent, a slow task or an offer."""
+    now = view.at
+    if any(task.uncertain for task in pod.tasks):
+        lasting = all(now - task.since >= STALLED_SECONDS for task in pod.tasks)
+        return _RestoreProblem("waits for an unreachable agent", lasting)
+    for task in pod.tasks:
+        seconds = now - task.since
+        if task.state is not TaskState.RUNNING or task.paused or seconds < STALLED_SECONDS:
+            continue
+        if task.name == restore_task:
+            return _RestoreProblem(
+                f"has run for {duration(seconds)}: `holdfast logs {pod.name} {task.name}` has its"
+                f" output. If it hangs, `holdfast pod restart {pod.name}` begins it again",
+                lasting=False,
+            )
+        if not task.ready:
+            return _RestoreProblem(f"waits until {task.name} is ready", lasting=False)
+    waiting_since = view.starting.get(pod.name, now)
+    if not pod.has_live_tasks and now - waiting_since >= STALLED_SECONDS:
+        return _RestoreProblem("finds no room", lasting=True)
+    return None
+
+
+def _ways_out(view: View, pod: Pod, spec: PodSpec) -> dict[str, str]:
+    """Return the purpose of each command line that leads out of the restore."""
     if pod.source is not None and pod.source.service:
-        name = view.service.name
-        return {f"holdfast uninstall --confirm {name}": "To delete all and begin anew"}
+        # The service is a new copy of another service, and has no data of its own yet.
+        return {f"holdfast uninstall --confirm {view.service.name}": "To delete all and begin anew"}
+    # Instances that hold copies of each other's data can only go back together.
     together = spec.min_serving_copies is not None
-    ways = {}
-    if volume := former_volume(view, pod, spec):
-        who = f"all instances of {spec.type}" if together else pod.name
-        ways[f"holdfast volumes restore {volume}"] = f"To return {who} to the former data"
-    again = f"holdfast restore BACKUP{f' --confirm {spec.type}' if together else ''}"
-    ways[again] = "To restore another backup of `holdfast backup list`"
+    ways_out = {}
+    if volume_id := former_volume(view, pod, spec):
+        affected = f"all instances of {spec.type}" if together else pod.name
+        command = f"holdfast volumes restore {volume_id}"
+        ways_out[command] = f"To return {affected} to the former data"
+    confirmation = f" --confirm {spec.type}" if together else ""
+    command = f"holdfast restore BACKUP{confirmation}"
+    ways_out[command] = "To restore another backup of `holdfast backup list`"
     if can_give_up(spec, pod):
         command = shlex.join(("holdfast", *give_up_words(pod.name)))
-        ways[command] = f"To give the restore up and start {pod.name} without it"
+        ways_out[command] = f"To give the restore up and start {pod.name} without it"
     if pod.source == MARKED and together:
-        ways[f"holdfast pod replace {pod.name}"] = "To fill it from instances that serve"
-    return ways
+        ways_out[f"holdfast pod replace {pod.name}"] = "To fill it from instances that serve"
+    return ways_out
 
 
 def former_volume(view: View, pod: Pod, spec: PodSpec) -> str:
-    """Return a volume with which the instance, and all that left with it, can return; or ""."""
-    if spec.data_outlives_agent:
+    """Return the id of a volume from before the restore, for `holdfast volumes restore`.
+
+    That command returns all instances that left their volumes together. Return "" if the volumes
+    of one of them are gone or unusable.
+    """
+    if spec.data_outlives_agent:  # replicated volumes have other records
         return before_restore(view, pod, spec)
-    left = former_data(view.retired.values(), view.intents, pod.name)
-    if left is None:
+    # A retired reservation is one that its instance has left. It keeps the previous volumes.
+    being_destroyed = view.intents
+    previous = former_data(view.retired.values(), being_destroyed, pod.name)
+    if previous is None:
         return ""
-    group = [each for each in view.retired.values() if each.group == left.group]
-    names = {each.pod for each in group}
-    whole = not any(v.id in view.intents for each in group for v in each.reservation.volumes)
-    whole = whole and not any(is_half_restored(each.former) for each in group)
-    return (
-        left.reservation.volumes[0].id if whole and not why_too_few(spec, names, pod.name) else ""
-    )
+    group = [retired for retired in view.retired.values() if retired.group == previous.group]
+    for retired in group:
+        if any(volume.id in being_destroyed for volume in retired.reservation.volumes):
+            return ""
+        if is_half_restored(retired.former):
+            return ""
+    if why_too_few(spec, {retired.pod for retired in group}, pod.name):
+        return ""
+    return previous.reservation.volumes[0].id

@@ -50,7 +50,7 @@ def trusts_the_end_of_a_read(patch):
 
 
 def restores_into_fewer_shards(patch):
-    patch.setattr(choice, "_other_count", lambda *_, **__: [])
+    patch.setattr(choice, "_check_instance_count", lambda *_, **__: [])
 
 
 def restores_by_the_method_of_today(patch):
@@ -92,7 +92,7 @@ def stops_without_a_check(patch):
 
 
 def restores_without_a_check(patch):
-    patch.setattr(RestoreOrders, "_check", lambda *_: [])
+    patch.setattr(RestoreOrders, "_check_on_agents", lambda *_: [])
 
 
 def joins_the_run_that_is_under_way(patch):
@@ -186,7 +186,7 @@ def prepares_restored_volumes(patch):
 
 
 def looks_only_at_the_count_of_the_named_backup(patch):
-    patch.setattr(choice, "_changing_count", lambda *_: [])
+    patch.setattr(choice, "_check_count_was_stable", lambda *_: [])
 
 
 def overlooks_a_shard_that_leaves(patch):

@@ -10,7 +10,7 @@ from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.agent.backup.rules.work import Mode
 from holdfast.core import events as ev
 from holdfast.core import orders as od
-from holdfast.core.backups.restore_order import _more_room
+from holdfast.core.backups.restore_order import _size_advice
 from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.errors import Outcome
 from holdfast.core.launch.backup import work_of
@@ -241,7 +241,7 @@ def test_a_backup_must_fit_into_the_new_volume():
 def test_nobody_is_told_to_grow_a_whole_disk():
     place = deployed().pod("db-0").reservation
     disks = tuple(replace(each, source={"type": "MOUNT"}) for each in place.volumes)
-    assert "Raise `size` in svc.yml" in _more_room("db-0", replace(place, volumes=disks))
+    assert "Raise `size` in svc.yml" in _size_advice("db-0", replace(place, volumes=disks))
 
 
 @pytest.mark.parametrize("how", [{}, {"method": FILES, "unpacks": True}])
