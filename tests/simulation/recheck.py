@@ -315,6 +315,7 @@ class Sliced(TracedFramework):
 
     def step(self, events: Any, now: float) -> list[ef.Effect]:
         self._deployed = {name: each.ledger.deployed for name, each in self._services.items()}
+        self._cores.collect_effects = self._collect_effects
         effects = super().step(events, now)
         if self.unfinished:
             self.world.seen.add("a step that leaves work")
@@ -324,9 +325,9 @@ class Sliced(TracedFramework):
         _compare_services(self, now)
         return effects
 
-    def _carry_out(self, service: HostedService, effects: Any) -> None:
+    def _collect_effects(self, service: HostedService, effects: Any) -> None:
         """Judge a deployment at once, since the same step may begin the next update."""
-        super()._carry_out(service, effects)
+        type(self._cores).collect_effects(self._cores, service, effects)
         if service.ledger.deployed != self._deployed.get(service.name):
             self._deployed[service.name] = service.ledger.deployed
             deploy = all_plans(service.core._parts.coordinator.situation(service.last_step_at))[0]

@@ -25,7 +25,7 @@ def test_a_decision_on_half_of_the_picture_is_seen(monkeypatch: pytest.MonkeyPat
     right = Core._catch_up
     monkeypatch.setattr(Core, "_catch_up", lambda self, now: right(self, now) or True)
     (violation,) = run(0, faults.plan(0), service="serial+slices").violations
-    assert "down differ" in violation
+    assert "deployed differ" in violation
 
 
 @pytest.mark.slow
