@@ -134,6 +134,7 @@ def documented_variables(root):
     text = "\n".join(page.read_text() for page in pages)
     names = set(re.findall(r"\b(?!GET_|SVC_YML)[A-Z][A-Z0-9]+(?:_[A-Z0-9]+)+\b", text))
     in_code = set(re.findall(r"""["']([A-Z][A-Z0-9_]+)["']""", _source(root)))
+    in_code.add("SSL_CERT_FILE")  # OpenSSL reads it for the executor's downloads
     return (f"variable documented {name}" for name in names & in_code)
 
 
