@@ -27,7 +27,7 @@ TIMERS = {
     "core.offers.cannot_encrypt:AGAIN_SECONDS": "An agent that could not encrypt is tried again",
     "core.records.moves:DEFAULT_MAX_PAUSE": "Longest pause of a move without `--max-pause`",
     "core.moves.runner:OFFER_SECONDS": "A move waits for an offer of its source or target",
-    "core.moves.runner:KEPT_SECONDS": "A completed or cancelled move stays listed",
+    "core.moves.cleanup:KEPT_SECONDS": "A completed or cancelled move stays listed",
     "core.replicated.runner:INSPECT_SECONDS": "Interval between checks of a storage class",
     "core.replicated.near_copy:UNFIT_SECONDS": "An agent that failed to attach a volume is avoided",
     "core.evidence.history:KEPT_SECONDS": "History of volume usage that the scheduler keeps",

@@ -34,7 +34,7 @@ def place(judge):
 
 NEW_PLACE = place("core.placement.evaluate:place")
 START = place("core.offers.start_checks:refuse_forbidden_start")
-MOVE = place("core.moves.target:unusable")
+MOVE = place("core.moves.target:why_target_unusable")
 ADOPTION = place("core.adoption.orders:start")
 RETURN = place("core.volumes.from_agent:_former")
 RESTORE = read("core.backups.restore_order:chosen")
@@ -64,7 +64,7 @@ PLACES = {
             "core.adoption.runner:_update_agent_ids",
             "core.instances.volumes:put_volume",
             "core.last_launch:task_info",
-            "core.moves.offers:_send",
+            "core.moves.offers:_launch_sender",
             "core.offers.cannot_encrypt:leave_agent",
             "core.offers.guardrails:follow_domain",
             "core.offers.relabelling:_put",

@@ -1,7 +1,15 @@
-"""The part of a move that gives an instance another kind of volumes: `pod move --storage`.
+"""Handles conversions: moves that give an instance another kind of volumes (`pod move --storage`).
 
-The copy, its proof and the switch are those of any move. What is replicated is mounted for the end
-that needs it, under an epoch of its own.
+A *local* volume is a persistent volume on one agent. A *replicated* volume is an image in a Ceph
+storage class, which any agent can attach. A change of the kind in svc.yml does not touch existing
+data. The operator converts each instance with a move, whose `Move.storage` names the new kind.
+
+A conversion copies, verifies and switches like any other move. The sending or the receiving task
+mounts the replicated volumes of its side, under an epoch (a mount counter) of its own. This module
+has the additional checks, and creates the images to copy into. The move commands, the move runner
+and the offer handling call it for every move; most functions do nothing for an ordinary move.
+
+`ledger` holds the service's records in memory, and `pod` is the record of the moving instance.
 """
 
 import math
@@ -12,7 +20,7 @@ from holdfast.agent.ceph.rules.state import FILES_PER_MB, OVERHEAD, OVERHEAD_MB
 from holdfast.core.errors import Conflict
 from holdfast.core.instances import encryption, new_volumes
 from holdfast.core.instances.volumes import volumes_of
-from holdfast.core.moves.target import SPARE, target_spec
+from holdfast.core.moves.target import SIZE_MARGIN, target_spec
 from holdfast.core.records.causes import HALF_COPY
 from holdfast.core.records.kept_kind import has_other_kind, has_storages, with_kept_kind
 from holdfast.core.records.ledger import Ledger
@@ -33,164 +41,228 @@ from holdfast.service.volume_kinds import LOCAL, storages_of, with_local_volumes
 
 
 def is_needed(ledger: Ledger, pod: Pod, storage: str, new_key: bool = False) -> bool:
-    """Return whether the instance has yet to get there. Raises CommandRefused if it cannot.
+    """Return whether the instance needs a conversion to have its data in `storage`.
 
-    Only a copy gives a replicated volume another `encryption` or a `new_key`, also in its class.
+    `storage` is a storage class, or LOCAL. An instance that is in that class already still needs a
+    conversion for another `encryption` or for a `new_key`: only a copy changes these for a
+    replicated volume. Raises Conflict if a conversion is needed, but not possible.
     """
     spec = ledger.service.pod(pod.type)
-    has = [volume for volume in volumes_of(ledger, pod) if volume.outlives_agent]
-    recrypts = encryption.not_as_asked(spec, has) or (new_key and any(v.encryption for v in has))
-    is_there = not has_other_kind(spec, pod, ledger.replicas) and storage in storages_of(spec)
-    if is_there and not recrypts:
+    non_local_volumes = [volume for volume in volumes_of(ledger, pod) if volume.outlives_agent]
+    encryption_differs = encryption.not_as_asked(spec, non_local_volumes)
+    needs_new_key = new_key and any(volume.encryption for volume in non_local_volumes)
+    kind_differs = has_other_kind(spec, pod, ledger.replicas)
+    is_in_storage = not kind_differs and storage in storages_of(spec)
+    if is_in_storage and not encryption_differs and not needs_new_key:
         return False
-    if why := _why_not_asked(ledger, pod, storage):
-        raise Conflict(
-            f"{pod.name} cannot move to {place_words(storage)}: {why}. Nothing was changed"
-        )
-    if breach := forbidden_volumes(ledger, spec):
-        raise Conflict(f"{pod.name} cannot move: {breach}. Nothing was changed")
-    if id_ := used_later(ledger, pod.name):
-        raise Conflict(
-            f"{pod.name} cannot move: volume {id_} may have newer data. Nothing was changed."
-            f" `holdfast explain {pod.name}` and `holdfast volumes list` tell more"
-        )
-    if why := why_no_new_volume(ledger.replicas, spec) or why_unusable(ledger.replicas, pod) or "":
-        raise Conflict(f"{pod.name} cannot move: {why}. Nothing was changed")
-    if why := encryption.missing_source(ledger.keys, spec.replicated_volumes):
-        raise Conflict(f"{pod.name} cannot move: it waits {why}. Nothing was changed")
+    _refuse_impossible_conversion(ledger, pod, storage)
     return True
 
 
-def place_words(storage: str) -> str:
+def _refuse_impossible_conversion(ledger: Ledger, pod: Pod, storage: str) -> None:
+    """Raise Conflict if svc.yml, the policy, the storage or a missing key prevents it."""
+    spec = ledger.service.pod(pod.type)
+    if why := _why_definition_differs(ledger, pod, storage):
+        raise Conflict(
+            f"{pod.name} cannot move to {describe_storage(storage)}: {why}. Nothing was changed"
+        )
+    if breach := forbidden_volumes(ledger, spec):
+        raise Conflict(f"{pod.name} cannot move: {breach}. Nothing was changed")
+    if newer_id := used_later(ledger, pod.name):
+        raise Conflict(
+            f"{pod.name} cannot move: volume {newer_id} may have newer data. Nothing was changed."
+            f" `holdfast explain {pod.name}` and `holdfast volumes list` tell more"
+        )
+    storage_problem = why_no_new_volume(ledger.replicas, spec) or why_unusable(ledger.replicas, pod)
+    if storage_problem:
+        raise Conflict(f"{pod.name} cannot move: {storage_problem}. Nothing was changed")
+    if for_key_source := encryption.missing_source(ledger.keys, spec.replicated_volumes):
+        raise Conflict(f"{pod.name} cannot move: it waits {for_key_source}. Nothing was changed")
+
+
+def describe_storage(storage: str) -> str:
+    """Return the destination of a conversion as a phrase for messages."""
     return "a local volume" if storage == LOCAL else f"storage {storage}"
 
 
-def _why_not_asked(ledger: Ledger, pod: Pod, storage: str) -> str:
+def _why_definition_differs(ledger: Ledger, pod: Pod, storage: str) -> str | None:
+    """Return why svc.yml does not describe the result of converting the instance to `storage`."""
     spec = ledger.service.pod(pod.type)
-    if storage not in (asked := storages_of(spec)):
+    defined_storages = storages_of(spec)
+    if storage not in defined_storages:
         keys = (
             "a local `type`" if storage == LOCAL else f"`type: REPLICATED` and `storage: {storage}`"
         )
-        asks = " and ".join(map(place_words, asked)) or "no volume"
-        return f"svc.yml asks for {asks}. First update the service with {keys} for its volumes"
-    has, paths = sorted(has_storages(pod, ledger.replicas)), sorted(spec.volume_paths)
-    if has != paths:
-        return f"it has the volumes {', '.join(has)}, but svc.yml asks for {', '.join(paths)}"
-    return ""
+        defined = " and ".join(map(describe_storage, defined_storages)) or "no volume"
+        return f"svc.yml asks for {defined}. First update the service with {keys} for its volumes"
+    present_paths = sorted(has_storages(pod, ledger.replicas))  # a mapping by volume path
+    defined_paths = sorted(spec.volume_paths)
+    if present_paths != defined_paths:
+        return (
+            f"it has the volumes {', '.join(present_paths)},"
+            f" but svc.yml asks for {', '.join(defined_paths)}"
+        )
+    return None
 
 
-def images_of(ledger: Ledger, move: Move) -> list[ReplicatedVolume]:
-    """Return the replicated volumes that the move copies into, as far as they are on record."""
-    return [ledger.replicas.volumes[id_] for id_ in move.images if id_ in ledger.replicas.volumes]
+def target_images(ledger: Ledger, move: Move) -> list[ReplicatedVolume]:
+    """Return the replicated volumes that the move copies into, as far as they have records."""
+    volumes = ledger.replicas.volumes
+    return [volumes[image_id] for image_id in move.images if image_id in volumes]
 
 
-def why_unwanted(ledger: Ledger, move: Move, pod: Pod) -> str:
-    """Return why the conversion has become pointless, or is long over; "" if neither is so."""
+def why_obsolete(ledger: Ledger, move: Move, pod: Pod) -> str | None:
+    """Return why a conversion must be cancelled, or None if it is still wanted.
+
+    The policy or svc.yml may have changed since the command. Or the records were restored from an
+    old copy, and the conversion finished long ago.
+    """
     if not move.storage:
-        return ""
-    if id_ := used_later(ledger, pod.name):
-        return f"it has used volume {id_} later than the records knew"
+        return None
+    if newer_id := used_later(ledger, pod.name):
+        return f"it has used volume {newer_id} later than the records knew"
     spec = ledger.service.pod(pod.type)
     if breach := forbidden_volumes(ledger, spec):
         return f"the policy no longer allows it: {breach}"
-    asked = {(each.path, each.storage) for each in spec.replicated_volumes}
-    stale = any((each.path, each.storage) not in asked for each in images_of(ledger, move))
-    if move.copies and move.target is not None and move.target.volumes:
-        stale = {volume.path for volume in move.target.volumes} != {v.path for v in spec.volumes}
-    elif move.images:
-        stale = stale or len(move.images) != len(asked)
-    stale = stale or bool(encryption.not_as_asked(spec, images_of(ledger, move)))
-    if stale or _why_not_asked(ledger, pod, move.storage):
+    if (
+        _target_has_other_volumes(ledger, move, spec)
+        or encryption.not_as_asked(spec, target_images(ledger, move))
+        or _why_definition_differs(ledger, pod, move.storage)
+    ):
         return "svc.yml asks for other volumes meanwhile"
-    return ""
+    return None
 
 
-def why_lost(ledger: Ledger, move: Move) -> str:
-    """Return why a volume that was made for the move is of no use any more; "" if all are."""
-    for id_ in move.images:
-        volume = ledger.replicas.volumes.get(id_)
-        if volume is None or volume.destroy or volume.foreign:
-            return f"volume {id_}, into which it was copied, was given up"
-        if not is_only_a_copy(volume):
-            return f"volume {id_} was used later than the records knew, and is kept"
-        if why := why_missing(ledger.replicas, volume):
+def _target_has_other_volumes(ledger: Ledger, move: Move, spec: PodSpec) -> bool:
+    """Return whether the volumes made for the move differ from `spec` in paths or storages."""
+    if move.copies and move.target is not None and move.target.volumes:
+        target_paths = {volume.path for volume in move.target.volumes}
+        return target_paths != {volume.path for volume in spec.volumes}
+    if not move.images:
+        return False
+    defined = {(volume.path, volume.storage) for volume in spec.replicated_volumes}
+    if len(move.images) != len(defined):
+        return True
+    return any((image.path, image.storage) not in defined for image in target_images(ledger, move))
+
+
+def why_images_lost(ledger: Ledger, move: Move) -> str | None:
+    """Return why the move can no longer copy into one of its images, or None if it can."""
+    for image_id in move.images:
+        image = ledger.replicas.volumes.get(image_id)
+        if image is None or image.destroy or image.foreign:
+            return f"volume {image_id}, into which it was copied, was given up"
+        if not is_only_a_copy(image):
+            return f"volume {image_id} was used later than the records knew, and is kept"
+        if why := why_missing(ledger.replicas, image):
             return why
-    return ""
+    return None
 
 
-def waits_for(ledger: Ledger, move: Move, pod: Pod) -> str:
-    """Return why the replicated volumes of either side cannot be attached now; "" if they can."""
+def why_not_attachable(ledger: Ledger, move: Move, pod: Pod) -> str | None:
+    """Return why a conversion cannot attach the replicated volumes of either side at present."""
     if not move.storage:
-        return ""
-    kept = with_kept_kind(ledger.service.pod(pod.type), pod, ledger.replicas)
-    if why := why_in_doubt(ledger, pod.name, kept):
+        return None
+    present_spec = with_kept_kind(ledger.service.pod(pod.type), pod, ledger.replicas)
+    if why := why_in_doubt(ledger, pod.name, present_spec):
         return why
-    both = replace(pod, replicated=(*pod.replicated, *move.images))
-    if why := encryption.missing_key(ledger.keys, images_of(ledger, move)):
-        return f"it waits {why}"
-    return why_unusable(ledger.replicas, both) or ""
+    if for_key := encryption.missing_key(ledger.keys, target_images(ledger, move)):
+        return f"it waits {for_key}"
+    pod_with_both_sides = replace(pod, replicated=(*pod.replicated, *move.images))
+    return why_unusable(ledger.replicas, pod_with_both_sides) or None
 
 
-def prepare(ledger: Ledger, move: Move, pod: Pod, new_id: Callable[[], str], now: float) -> str:
-    """Order the replicated volumes to copy into. Return what is waited for; "" if nothing."""
+def prepare_images(
+    ledger: Ledger, move: Move, pod: Pod, new_id: Callable[[], str], now: float
+) -> str | None:
+    """Request the images that a conversion copies into, unless the move has them already.
+
+    Return what the move must still wait for, or None if the copy can begin.
+    """
     spec = ledger.service.pod(pod.type)
     if move.storage and spec.replicated_volumes and not move.images:
         if why := why_no_new_volume(ledger.replicas, spec):
             return why
-        if why := encryption.missing_source(ledger.keys, spec.replicated_volumes):
-            return f"it waits {why}"
-        ids = []
-        for wanted in spec.replicated_volumes:
-            needed = _needs(ledger, pod, wanted.path, for_inodes=wanted.encryption is not None)
-            fits = (needed + OVERHEAD_MB) / (1 - OVERHEAD)
-            size = max(wanted_size(ledger, pod.name, wanted), math.ceil(fits))
-            volume = new_volume(ledger, pod.name, replace(wanted, size_mb=size), new_id(), now)
-            ledger.replicated.put(replace(volume, left=Left(HALF_COPY, now, partial=True)))
-            ids.append(volume.id)
-        move = replace(move, images=tuple(ids))
+        if for_key_source := encryption.missing_source(ledger.keys, spec.replicated_volumes):
+            return f"it waits {for_key_source}"
+        move = replace(move, images=_record_new_images(ledger, spec, pod, new_id, now))
         ledger.put_move(move)
-    return waits_for(ledger, move, pod)
+    return why_not_attachable(ledger, move, pod)
 
 
-def is_held_up(ledger: Ledger, move: Move) -> bool:
-    """Return whether it waits for more than the usual time to create its volumes."""
-    known, images = ledger.replicas, images_of(ledger, ledger.moves[move.pod])
-    is_usual = (
-        not (v.created or v.id in known.troubles or known.why_away(v.storage)) for v in images
-    )
-    return not any(is_usual)
+def _record_new_images(
+    ledger: Ledger, spec: PodSpec, pod: Pod, new_id: Callable[[], str], now: float
+) -> tuple[str, ...]:
+    """Store a record for each replicated volume of `spec`, and return the ids.
+
+    Another part of the core then creates the images. Until the switch, each record is marked as a
+    half copy that the instance does not use.
+    """
+    image_ids = []
+    for wanted in spec.replicated_volumes:
+        data_mb = _needed_mb(ledger, pod, wanted.path, for_inodes=wanted.encryption is not None)
+        with_overhead_mb = (data_mb + OVERHEAD_MB) / (1 - OVERHEAD)
+        size_mb = max(wanted_size(ledger, pod.name, wanted), math.ceil(with_overhead_mb))
+        image = new_volume(ledger, pod.name, replace(wanted, size_mb=size_mb), new_id(), now)
+        ledger.replicated.put(replace(image, left=Left(HALF_COPY, now, partial=True)))
+        image_ids.append(image.id)
+    return tuple(image_ids)
 
 
-def _needs(ledger: Ledger, pod: Pod, path: str, for_inodes: bool = False) -> float:
-    """Return the MB for the files at that path; without a measurement, the size of the volume."""
-    sizes = [0.0]
+def is_wait_blocked(ledger: Ledger, move: Move) -> bool:
+    """Return whether a wait that `prepare_images` has reported may need an operator.
+
+    The only wait that ends by itself is for an image that is being created without a problem.
+    """
+    replicas = ledger.replicas
+    stored_move = ledger.moves[move.pod]  # `move` may lack the images that were just requested
+    for image in target_images(ledger, stored_move):
+        if image.created or image.id in replicas.troubles:
+            continue
+        if not replicas.why_away(image.storage):
+            return False
+    return True
+
+
+def _needed_mb(ledger: Ledger, pod: Pod, path: str, for_inodes: bool = False) -> float:
+    """Return the size that a copy of the instance's volume at `path` needs, with a margin.
+
+    Without a measurement, return the volume's present size. With `for_inodes`, the size also
+    provides enough inodes for the number of files.
+    """
+    sizes_mb = [0.0]
     for volume in volumes_of(ledger, pod):
-        if volume.path == path:
-            use = ledger.observed.used.get(volume.id)
-            sizes.append(use.used * SPARE if use is not None else volume.size_mb)
-            if for_inodes:
-                sizes.append(
-                    new_volumes.files_of(ledger.observed.evidence, volume) * SPARE / FILES_PER_MB
-                )
-    return max(sizes)
+        if volume.path != path:
+            continue
+        use = ledger.observed.used.get(volume.id)
+        sizes_mb.append(use.used * SIZE_MARGIN if use is not None else volume.size_mb)
+        if for_inodes:
+            file_count = new_volumes.files_of(ledger.observed.evidence, volume)
+            sizes_mb.append(file_count * SIZE_MARGIN / FILES_PER_MB)
+    return max(sizes_mb)
 
 
-def spec_for(ledger: Ledger, move: Move, pod: Pod, same_host: bool) -> PodSpec:
-    """Return the pod as the target of any move is reserved."""
+def spec_to_reserve(ledger: Ledger, move: Move, pod: Pod, same_host: bool) -> PodSpec:
+    """Return the pod definition by which the target of a move is reserved.
+
+    For a conversion it has the volumes of svc.yml, and local ones are enlarged to fit the data.
+    `same_host` says that the target is on the host of the source.
+    """
     spec = target_spec(ledger, ledger.observed.used, pod, same_host)
     if not move.storage:
         return spec
-    asked = ledger.sized(ledger.service.pod(pod.type), pod.name)
-    volumes = (
-        replace(each, size_mb=max(each.size_mb, math.ceil(_needs(ledger, pod, each.path))))
-        for each in asked.volumes
-    )
-    local = with_local_volumes(spec, tuple(volumes))
-    return replace(local, replicated_volumes=asked.replicated_volumes)
+    defined = ledger.sized(ledger.service.pod(pod.type), pod.name)
+    local_volumes = []
+    for volume in defined.volumes:
+        needed_mb = math.ceil(_needed_mb(ledger, pod, volume.path))
+        local_volumes.append(replace(volume, size_mb=max(volume.size_mb, needed_mb)))
+    spec = with_local_volumes(spec, tuple(local_volumes))
+    return replace(spec, replicated_volumes=defined.replicated_volumes)
 
 
-def paths_of(ledger: Ledger, move: Move) -> tuple[str, ...]:
-    """Return the paths of the volumes that any move copies."""
+def copied_paths(ledger: Ledger, move: Move) -> tuple[str, ...]:
+    """Return the paths of all volumes that a move copies into, local and replicated."""
     assert move.target is not None
-    local = (volume.path for volume in move.target.volumes)
-    return (*local, *(volume.path for volume in images_of(ledger, move)))
+    local_paths = [volume.path for volume in move.target.volumes]
+    replicated_paths = [image.path for image in target_images(ledger, move)]
+    return (*local_paths, *replicated_paths)

@@ -1,7 +1,12 @@
-"""Builds the launches of the two tasks that copy the volumes of a move.
+"""Builds the TaskInfos of the two transfer tasks, which copy the volumes of a moving instance.
 
-An end in an executor of its own has the cpus and memory of the reservation. What it needs beyond
-that it borrows from the agent's free resources, without a reservation.
+The *receiver* runs on the move's target reservation, and listens on a port. The *sender* runs on
+the source, and connects to that port. `MoveOffers` calls this module when it has a suitable offer.
+
+The receiver has an executor of its own. So has the sender if the instance is down. Such a task uses
+the CPUs and the memory of the reservation, which nothing else uses meanwhile. The sender of a
+running instance joins the instance's executor instead, and gets nothing from the reservation.
+Whatever a transfer task lacks, it *borrows* from the agent's free resources without reserving them.
 """
 
 from collections.abc import Callable, Iterable
@@ -41,211 +46,299 @@ from holdfast_executor.contract.pull import ENV_LOGIN
 from holdfast_executor.contract.stamp import JOB, SERVER, StampCheck
 from holdfast_executor.contract.transfer import Transfer
 
-OUTPUT = "move"
-"""The ends write to `move.stdout` and `move.stderr` in their sandboxes."""
+OUTPUT_NAME = "move"
+"""Transfer tasks write to `move.stdout` and `move.stderr` in their sandboxes."""
 
 MIN_MEMORY_MB = 96.0
-WANTED = {"cpus": 1.0, "mem": 2048.0}
-"""An end needs that much memory. It borrows up to this, but at most half of what is free."""
+"""A transfer task cannot run with less memory."""
+
+USEFUL_AMOUNTS = {"cpus": 1.0, "mem": 2048.0}
+"""A transfer task borrows until it has these amounts, but at most half of the free resources."""
 
 KILL_GRACE_SECONDS = 2
+"""The time that a transfer task and its executor get to end after a kill."""
 
 
 @dataclass(frozen=True, slots=True)
-class Extra:
-    """The `resources` that an end borrows, with the `port` of a receiver, and the `stamps` that it
-    checks."""
+class TransferExtras:
+    """The inputs of a transfer task that do not come from its reservation."""
 
     resources: tuple[Json, ...]
+    """The borrowed Mesos resources."""
     port: int = 0
+    """The borrowed port on which a receiver listens. It is 0 for a sender."""
     stamps: StampCheck | None = None
+    """The stamps that the executor checks, if any. A stamp is an id and a counter in a volume, by
+    which the executor notices a wrong or older directory."""
 
 
 class TransferLaunches:
-    """Makes the TaskInfo of receivers and senders."""
+    """Makes the TaskInfos of receivers and senders. `pod` is the record of the moving instance."""
 
     def __init__(self, ledger: Ledger, settings: LaunchSettings, new_id: Callable[[], str]) -> None:
-        self._ledger, self._settings, self._new_id = ledger, settings, new_id
+        self._ledger = ledger
+        """The service's records in memory."""
+        self._settings = settings
+        self._new_id = new_id
 
-    def task_id(self, pod: Pod, end: str) -> str:
-        """Return a new id. It does not begin like those of the instance's own tasks."""
+    def new_task_id(self, pod: Pod, side: str) -> str:
+        """Return a new task id for the `side` SENDER or RECEIVER.
+
+        The id has a prefix, so that it does not begin like the ids of the instance's own tasks.
+        """
         return task_id(
-            self._ledger.service.name, f"{TRANSFER_PREFIX}{pod.name}", end, self._new_id()
+            self._ledger.service.name, f"{TRANSFER_PREFIX}{pod.name}", side, self._new_id()
         )
 
-    def extra(
-        self, pool: AgentPool, held: Reservation, port: bool, beside: bool = False
-    ) -> Extra | Refusal:
-        """Take from the pool what an end lacks, which runs on `held` or `beside` its tasks."""
-        return borrowed(pool, held, self._settings.executor, port, beside)
+    def borrow(
+        self, pool: AgentPool, reservation: Reservation, needs_port: bool, beside: bool = False
+    ) -> TransferExtras | Refusal:
+        """Call `borrow_resources` with the executor's share of this scheduler."""
+        return borrow_resources(pool, reservation, self._settings.executor, needs_port, beside)
 
-    def receiver(self, move: Move, pod: Pod, found: Placement, extra: Extra, store: str) -> Json:
-        """Return the receiver, in an executor that holds the target volumes."""
+    def receiver_info(
+        self, move: Move, pod: Pod, placement: Placement, extras: TransferExtras, image_store: str
+    ) -> Json:
+        """Return the receiver's TaskInfo, with a new executor that has the target's volumes.
+
+        `image_store` is the agent's directory for container images, or "" if that is unknown.
+        """
         assert move.session is not None
-        holding = found.holding
-        volumes = as_mounted(holding.volumes, found.reservation, None)
-        own = self._alone(pod, [holding.cpus, holding.mem], volumes, move.failures)
-        self._mount(own[0], conversion.images_of(self._ledger, move), found.reservation, RECEIVES)
-        return self._pulling(self._task(move, pod, move.session.receiver, *own, extra), pod, store)
+        reserved = placement.holding
+        volumes = as_mounted(reserved.volumes, placement.reservation, None)
+        executor, task_resources = self._new_executor(
+            pod, [reserved.cpus, reserved.mem], volumes, move.failures
+        )
+        images = conversion.target_images(self._ledger, move)
+        self._mount_replicated(executor, images, placement.reservation, RECEIVES)
+        info = self._task_info(move, pod, move.session.receiver, executor, task_resources, extras)
+        return self._with_image_pull(info, pod, image_store)
 
-    def _pulling(self, receiver: Json, pod: Pod, store: str) -> Json:
-        """Let the receiver first pull the image into the agent's `store`. So the instance does not
-        stop for a target on which it cannot start, and the download is no part of its pause."""
+    def _with_image_pull(self, receiver: Json, pod: Pod, image_store: str) -> Json:
+        """Return the receiver's TaskInfo, changed to pull the pod's container image first.
+
+        Thus the instance is not stopped for a target on which it cannot start, and the download
+        does not add to its downtime. Without an image to pull, the TaskInfo stays as it is.
+        """
         spec = self._ledger.spec_of(pod)
-        pull = next(filter(None, (pull_of(spec, task, store) for task in spec.tasks)), None)
-        if pull is None:
+        for task in spec.tasks:
+            pull = pull_of(spec, task, image_store)
+            if pull:
+                break
+        else:
             return receiver
-        logins = tuple(each for each in spec.secrets if each.env_key == ENV_LOGIN)
-        spec, executor = replace(spec, secrets=logins), receiver["executor"]
-        if (space := self._settings.secret_space) is not None:
-            executor = secrets.with_references(executor, spec, space)
+        # Of all secrets of the pod, the receiver only gets the login for the registry.
+        logins = tuple(secret for secret in spec.secrets if secret.env_key == ENV_LOGIN)
+        spec = replace(spec, secrets=logins)
+        executor = receiver["executor"]
+        secret_space = self._settings.secret_space  # set if Mesos resolves the secrets
+        if secret_space is not None:
+            executor = secrets.with_references(executor, spec, secret_space)
         launch = TaskLaunch.decode(receiver["data"])._replace(
             container=task_container(self._ledger.service.name, spec, pod.index, spec.tasks[0]),
             pull=pull._replace(own_network=False),
-            secrets=PodSecrets.of(spec).handed() if space is None else (),
+            secrets=PodSecrets.of(spec).handed() if secret_space is None else (),
         )
         return {**receiver, "executor": executor, "data": launch.encode()}
 
-    def sender(self, move: Move, pod: Pod, pool: AgentPool, extra: Extra) -> Json:
-        """Return the sender: in the instance's executor, or in one of its own if that is down."""
-        held = pod.reservation
-        assert held is not None
+    def sender_info(self, move: Move, pod: Pod, pool: AgentPool, extras: TransferExtras) -> Json:
+        """Return the sender's TaskInfo. `pool` has the offered resources of the source's agent.
+
+        The sender joins the instance's executor. If the instance is down, it gets a new executor.
+        """
+        source = pod.reservation
+        assert source is not None
         assert move.session is not None
-        assert move.session.sender is not None
+        sender = move.session.sender
+        assert sender is not None
         if pod.has_live_tasks:
-            return self._task(move, pod, move.session.sender, unpacked(pod.executor), [], extra)
-        offered = [r for id_ in sorted(held.resource_ids) for r in pool.reserved.get(id_, ())]
-        scalars = [r.raw for r in offered if r.name in WANTED]
-        volumes = [r.raw for r in offered if r.persistence_id is not None]
-        volumes = as_mounted(volumes, held, self._ledger.spec_of(pod))
-        own = self._alone(pod, scalars, volumes, move.failures)
-        self._mount(own[0], [self._ledger.replicas.volumes[id_] for id_ in pod.replicated], held)
-        return self._task(move, pod, move.session.sender, *own, extra)
+            return self._task_info(move, pod, sender, unpacked(pod.executor), [], extras)
+        offered = [
+            resource
+            for resource_id in sorted(source.resource_ids)
+            for resource in pool.reserved.get(resource_id, ())
+        ]
+        cpus_and_memory = [resource.raw for resource in offered if resource.name in USEFUL_AMOUNTS]
+        volumes = [resource.raw for resource in offered if resource.persistence_id is not None]
+        volumes = as_mounted(volumes, source, self._ledger.spec_of(pod))
+        executor, task_resources = self._new_executor(pod, cpus_and_memory, volumes, move.failures)
+        images = [self._ledger.replicas.volumes[image_id] for image_id in pod.replicated]
+        self._mount_replicated(executor, images, source)
+        return self._task_info(move, pod, sender, executor, task_resources, extras)
 
-    def _mount(
-        self, executor: Json, volumes: list[ReplicatedVolume], place: Reservation, prefix: str = ""
+    def _mount_replicated(
+        self,
+        executor: Json,
+        volumes: list[ReplicatedVolume],
+        reservation: Reservation,
+        claim_prefix: str = "",
     ) -> None:
-        """Give an executor of its own the replicated volumes, if there are any."""
-        if volumes:
-            launch, ids = prefix + executor["executor_id"]["value"], [each.id for each in volumes]
-            mounts = mounts_of(self._ledger, volumes[0].pod, volumes, place, launch, busy=ids)
-            executor["container"] = {"type": MESOS, "volumes": mounts}
+        """Add the mounts of replicated (Ceph) volumes to a new ExecutorInfo, in place.
 
-    def _alone(
-        self, pod: Pod, scalars: Iterable[Json], volumes: Iterable[Json], failures: int
+        The agent records in Ceph which launch has claimed each volume. `claim_prefix` marks the
+        claim of a receiver, which shows that only a move has written to the volume.
+        """
+        if not volumes:
+            return
+        launch_id = claim_prefix + executor["executor_id"]["value"]
+        volume_ids = [volume.id for volume in volumes]
+        mounts = mounts_of(
+            self._ledger, volumes[0].pod, volumes, reservation, launch_id, busy=volume_ids
+        )
+        executor["container"] = {"type": MESOS, "volumes": mounts}
+
+    def _new_executor(
+        self, pod: Pod, cpus_and_memory: Iterable[Json], volumes: Iterable[Json], failures: int
     ) -> tuple[Json, list[Json]]:
-        """Return an executor with the volumes and its share of `scalars`, and the rest of those."""
-        ledger, share = self._ledger, self._settings.executor
-        needs = {"cpus": share.cpus, "mem": share.memory_mb}
-        of_executor, rest = [], []
-        for resource in filter(None, scalars):
+        """Return an ExecutorInfo for a transfer task, and the resources that remain for the task.
+
+        The executor gets the volumes, and its share of `cpus_and_memory`. `failures` counts the
+        failed tries to copy. After a failure, the agent fetches the executor without its cache.
+        """
+        ledger = self._ledger
+        share = self._settings.executor
+        executor_lacks = {"cpus": share.cpus, "mem": share.memory_mb}
+        executor_resources = []
+        task_resources = []
+        for resource in cpus_and_memory:
+            if not resource:
+                continue
+            kind = resource["name"]
             amount = resource["scalar"]["value"]
-            taken = min(amount, needs[resource["name"]])
-            needs[resource["name"]] = round(needs[resource["name"]] - taken, 3)
-            of_executor += [operations.portion(resource, taken)] if taken else []
-            rest += [operations.portion(resource, amount - taken)] if amount > taken else []
+            for_executor = min(amount, executor_lacks[kind])
+            executor_lacks[kind] = round(executor_lacks[kind] - for_executor, 3)  # as Mesos does
+            if for_executor:
+                executor_resources.append(operations.portion(resource, for_executor))
+            if amount > for_executor:
+                task_resources.append(operations.portion(resource, amount - for_executor))
         name = f"{TRANSFER_PREFIX}{pod.name}"
-        info = bare_executor_info(
+        executor = bare_executor_info(
             ledger.service,
             name,
             executor_id(ledger.service.name, name, self._new_id()),
             ledger.framework.current or "",
-            [*of_executor, *volumes],
+            [*executor_resources, *volumes],
             self._settings,
             grace=KILL_GRACE_SECONDS,
             cached=not failures,
             agent_fetches_runtimes=bool(failures),
         )
-        return info, rest
+        return executor, task_resources
 
-    def _task(
+    def _task_info(
         self,
         move: Move,
         pod: Pod,
         task: TransferTask,
         executor: Json,
-        reserved: list[Json],
-        extra: Extra,
+        reserved_resources: list[Json],
+        extras: TransferExtras,
     ) -> Json:
+        """Return the TaskInfo of a sender or a receiver. Its `data` instructs the executor."""
         assert move.session is not None
         assert move.target is not None
-        sends = task is move.session.sender
-        paths = conversion.paths_of(self._ledger, move)
-        resources = [*reserved, *extra.resources]
+        assert pod.reservation is not None
+        ledger = self._ledger
+        is_sender = task is move.session.sender
+        resources = [*reserved_resources, *extras.resources]
+        memory_mb = sum(part["scalar"]["value"] for part in resources if part["name"] == "mem")
+        # With `fresh`, the receiver refuses a volume whose files are not an unfinished copy.
+        has_only_half_copy = move.sent and move.pod not in ledger.observed.doubted
         transfer = Transfer(
             session=move.session.id,
-            sends=sends,
+            sends=is_sender,
             host=move.target.ip,
             port=move.session.port,
-            volumes=paths,
+            volumes=conversion.copied_paths(ledger, move),
             limit=move.limit,
-            fresh=not sends and (not move.sent or move.pod in self._ledger.observed.doubted),
-            memory_mb=int(sum(r["scalar"]["value"] for r in resources if r["name"] == "mem")),
+            fresh=not is_sender and not has_only_half_copy,
+            memory_mb=int(memory_mb),
         )
-        labels = {"service": self._ledger.service.name, MOVE_LABEL: pod.name}
-        assert pod.reservation is not None
-        held = pod.reservation if sends else move.target
-        spec = self._ledger.spec_of(pod) if sends else None
-        keys = volume_keys(held, spec, self._ledger.replicas, executor)
+        if is_sender:
+            keys = volume_keys(pod.reservation, ledger.spec_of(pod), ledger.replicas, executor)
+        else:
+            keys = volume_keys(move.target, None, ledger.replicas, executor)
         launch = TaskLaunch(
             command="",
             environment={},
-            output=OUTPUT,
+            output=OUTPUT_NAME,
             reports=True,
             transfer=transfer,
             encryption=keys,
-            stamps=extra.stamps and extra.stamps._replace(kind=SERVER if sends else JOB),
+            stamps=extras.stamps and extras.stamps._replace(kind=SERVER if is_sender else JOB),
         )
         return {
-            "name": f"{TRANSFER_PREFIX}{pod.name}-{SENDER if sends else RECEIVER}",
+            "name": f"{TRANSFER_PREFIX}{pod.name}-{SENDER if is_sender else RECEIVER}",
             "task_id": {"value": task.id},
             "agent_id": {"value": task.agent_id},
             "resources": resources,
             "executor": executor,
             "kill_policy": {"grace_period": {"nanoseconds": KILL_GRACE_SECONDS * NANOSECONDS}},
-            "labels": operations.as_labels(labels),
+            "labels": operations.as_labels({"service": ledger.service.name, MOVE_LABEL: pod.name}),
             "data": launch.encode(),
         }
 
 
-def borrowed(
-    pool: AgentPool, held: Reservation, share: ExecutorShare, port: bool, beside: bool = False
-) -> Extra | Refusal:
-    """Do as `TransferLaunches.extra`, for executors that take that `share`."""
-    own = {"cpus": held.cpus - share.cpus, "mem": held.memory_mb - share.memory_mb}
+def borrow_resources(
+    pool: AgentPool,
+    reservation: Reservation,
+    executor_share: ExecutorShare,
+    needs_port: bool,
+    beside: bool = False,
+) -> TransferExtras | Refusal:
+    """Take the resources that a transfer task lacks from `pool`, the offers of one agent.
+
+    The task runs on `reservation`. With `beside` it runs beside the instance's tasks, which use all
+    of the reservation. If the agent has too little, return a Refusal and leave the pool unchanged.
+    """
     if beside:
-        own = dict.fromkeys(own, 0.0)
+        from_reservation = {"cpus": 0.0, "mem": 0.0}
+    else:
+        from_reservation = {
+            "cpus": reservation.cpus - executor_share.cpus,
+            "mem": reservation.memory_mb - executor_share.memory_mb,
+        }
     refusal = None
-    for role in dict.fromkeys((held.pre_reserved_role, ANY_ROLE)):
-        free = pool.free(role)
-        found = _borrow(free, own, port)
-        if isinstance(found, Extra):
+    for role in dict.fromkeys((reservation.pre_reserved_role, ANY_ROLE)):  # each role once
+        free = pool.free(role)  # a copy
+        extras = _borrow_from_role(free, from_reservation, needs_port)
+        if isinstance(extras, TransferExtras):
             pool.leave(free)
-            return found
-        refusal = refusal or found
+            return extras
+        refusal = refusal or extras
     assert refusal is not None
     if not beside:
         return refusal
-    remedy = f"`holdfast maintenance start {held.hostname}` stops it, and it is copied then"
+    remedy = f"`holdfast maintenance start {reservation.hostname}` stops it, and it is copied then"
     return Refusal(refusal.rule, f"{refusal.detail} beside the instance. {remedy}")
 
 
-def _borrow(free: Free, own: dict[str, float], port: bool) -> Extra | Refusal:
-    """Take from `free` what an end needs and can use in addition to its `own`."""
-    needs = MIN_MEMORY_MB - own["mem"]
-    if needs > free.amounts["mem"]:
-        offers = scalar_text(free.amounts["mem"])
-        return Refusal("mem", f"the copy needs {scalar_text(needs)} MB, the agent offers {offers}")
-    if port and not free.ports:
+def _borrow_from_role(
+    free: Free, from_reservation: dict[str, float], needs_port: bool
+) -> TransferExtras | Refusal:
+    """Subtract from `free` what a transfer task needs and can use, and return those resources.
+
+    `from_reservation` has the amounts that the task has already, by resource name.
+    """
+    missing_mb = MIN_MEMORY_MB - from_reservation["mem"]
+    if missing_mb > free.amounts["mem"]:
+        needed = scalar_text(missing_mb)
+        offered = scalar_text(free.amounts["mem"])
+        return Refusal("mem", f"the copy needs {needed} MB, the agent offers {offered}")
+    if needs_port and not free.ports:
         return Refusal("ports", "the copy needs a free port")
-    number = max(end for _, end in free.ports) if port else 0
-    amounts = {name: min(most - own[name], free.amounts[name] / 2) for name, most in WANTED.items()}
-    amounts = {"cpus": int(amounts["cpus"] * 100) / 100, "mem": max(needs, int(amounts["mem"]))}
-    amounts = {name: amount for name, amount in amounts.items() if amount > 0}
-    free.take(amounts, [number] if port else ())
+    port = max(range_end for _, range_end in free.ports) if needs_port else 0
+    useful = {
+        name: min(total - from_reservation[name], free.amounts[name] / 2)
+        for name, total in USEFUL_AMOUNTS.items()
+    }
+    rounded = {"cpus": int(useful["cpus"] * 100) / 100, "mem": max(missing_mb, int(useful["mem"]))}
+    amounts = {name: amount for name, amount in rounded.items() if amount > 0}
+    free.take(amounts, [port] if needs_port else ())
     resources = [operations.scalar(name, amount) for name, amount in amounts.items()]
-    resources += [operations.ports([number])] if port else []
+    if needs_port:
+        resources.append(operations.ports([port]))
     if free.role != ANY_ROLE:
-        static = {"reservations": [{"type": "STATIC", "role": free.role}]}
-        resources = [each | static for each in resources]
-    return Extra(tuple(resources), number)
+        static_reservation = {"reservations": [{"type": "STATIC", "role": free.role}]}
+        resources = [resource | static_reservation for resource in resources]
+    return TransferExtras(tuple(resources), port)

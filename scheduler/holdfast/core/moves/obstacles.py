@@ -1,4 +1,13 @@
-"""Tells why an instance cannot be copied or stopped for a move at this moment."""
+"""Checks whether an instance can be copied or stopped for a move to another agent.
+
+The *source* of a move is the instance's present reservation, with its volumes. Each `why_...`
+function returns a reason for the operator, or None if it finds no obstacle. The move command
+refuses with that reason. A move that has begun waits or fails with it, and `holdfast rebalance`
+proposes no move for that instance.
+
+`pod` is the record of the instance, and must have a reservation. `ledger` holds all records of the
+service in memory.
+"""
 
 from collections.abc import Mapping
 
@@ -17,8 +26,8 @@ from holdfast_executor.contract import features
 from holdfast_executor.contract.volume_use import AGENT_NEEDS_MB, VolumeUse
 
 
-def unreachable_words(pod: Pod) -> str:
-    """Say that the agent of the instance is unreachable."""
+def describe_unreachable_source(pod: Pod) -> str:
+    """Return the message that the instance cannot move because its agent is unreachable."""
     assert pod.reservation is not None
     host = pod.reservation.hostname
     if pod.data_outlives_agent:
@@ -26,62 +35,86 @@ def unreachable_words(pod: Pod) -> str:
     return f"agent {host}, which has its data, is unreachable"
 
 
-def source_lost(pod: Pod) -> str:
-    """Return why the data of the instance cannot be read where it is; "" if it can."""
-    held = pod.reservation
-    assert held is not None
+def why_source_unreadable(pod: Pod) -> str | None:
+    """Return why the instance's data cannot be read on its present agent."""
+    source = pod.reservation
+    assert source is not None
     if any(task.uncertain or task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks):
-        return unreachable_words(pod)
-    if wrong := pod.wrong_volumes:
-        return f"its volume {wrong[0].path} has the wrong data: see `holdfast conditions`"
-    gone = [volume.path for volume in held.volumes if volume.vanished is not None]
-    return f"the folder of its volume {gone[0]} has vanished" if gone else ""
+        return describe_unreachable_source(pod)
+    if wrong_volumes := pod.wrong_volumes:
+        return f"its volume {wrong_volumes[0].path} has the wrong data: see `holdfast conditions`"
+    for volume in source.volumes:
+        if volume.vanished is not None:
+            return f"the folder of its volume {volume.path} has vanished"
+    return None
 
 
-def why_not_copied(records: Records, pod: Pod) -> str:
-    """Return what must be over before the instance is copied; "" if nothing."""
-    held = pod.reservation
-    assert held is not None
-    if why := obstacle(records, Activity.MOVE, pod.name, REFUSE):
-        return why
-    if not pod.tasks or not held.confirmed or pod.hook is not None:
-        return f"it has not started on {held.hostname} yet"
-    if held.certain.volumes != {volume.id for volume in held.volumes}:
+def why_not_copyable(records: Records, pod: Pod) -> str | None:
+    """Return why the instance cannot be copied yet. `records` is the ledger or a snapshot of it."""
+    source = pod.reservation
+    assert source is not None
+    # Another operation on the instance, such as a restore, may rule out a move.
+    if other_operation := obstacle(records, Activity.MOVE, pod.name, REFUSE):
+        return other_operation
+    has_pending_hook = pod.hook is not None
+    if not pod.tasks or not source.confirmed or has_pending_hook:
+        return f"it has not started on {source.hostname} yet"
+    if source.certain.volumes != {volume.id for volume in source.volumes}:
         return "one of its volumes is being created"
-    sends = pod.has_live_tasks and not pod.data_outlives_agent
-    if sends and (lacking := release_of(pod.executor).lacks([features.TRANSFER])):
-        return lacks_in_words(pod, lacking)
-    return ""
+    # The task that sends the data would join the running executor, which may be too old for that.
+    if pod.has_live_tasks and not pod.data_outlives_agent:
+        missing_features = release_of(pod.executor).lacks([features.TRANSFER])
+        if missing_features:
+            return lacks_in_words(pod, missing_features)
+    return None
 
 
-def lacks_key(ledger: Ledger, pod: Pod, move: Move | None = None) -> str:
-    """Return which key the copy waits for: that of a volume, or one for the target; "" if none."""
-    keys, target = ledger.keys, move.target if move is not None and move.copies else None
-    made, asked = target.volumes if target else (), ledger.service.pod(pod.type)
-    launched = ledger.spec_of(pod) if pod.tasks and pod.local_volumes else None
-    why = missing_key(keys, volumes_of(ledger, pod), launched) or missing_key(keys, made)
-    why = why or missing_source(keys, asked.volumes, made) or unproven_secret(ledger, asked)
-    return f"it waits {why}" if why else ""
+def why_key_missing(ledger: Ledger, pod: Pod, move: Move | None = None) -> str | None:
+    """Return which encryption key the copy must wait for.
 
-
-def source_full(used: Mapping[str, VolumeUse], pod: Pod) -> str:
-    """Return why the agent of the instance must not start or stop a task now; "" if it may.
-
-    A Mesos agent exits when it cannot write a checkpoint, and ROOT volumes share its disk. Nothing
-    measures the disk while the instance is down, so what is known then may be long over.
+    The copy needs the keys of the source's volumes and of the volumes that `move` has made on its
+    target. It also needs the means to make keys for target volumes that do not exist yet.
     """
-    held = pod.reservation
-    assert held is not None
-    uses = (used.get(volume.id) for volume in held.volumes if volume.kind is VolumeKind.ROOT)
-    if not pod.has_live_tasks or all(use is None or use.free >= AGENT_NEEDS_MB for use in uses):
-        return ""
+    keys = ledger.keys
+    target = move.target if move is not None and move.copies else None
+    target_volumes = target.volumes if target else ()
+    defined_spec = ledger.service.pod(pod.type)
+    launched_spec = ledger.spec_of(pod) if pod.tasks and pod.local_volumes else None
+    for_key = (
+        missing_key(keys, volumes_of(ledger, pod), launched_spec)
+        or missing_key(keys, target_volumes)
+        or missing_source(keys, defined_spec.volumes, target_volumes)
+        or unproven_secret(ledger, defined_spec)
+    )
+    return f"it waits {for_key}" if for_key else None
+
+
+def why_source_disk_full(volume_use: Mapping[str, VolumeUse], pod: Pod) -> str | None:
+    """Return a message if the disk of the instance's agent is too full to start or stop a task.
+
+    A Mesos agent exits when it cannot write a checkpoint, and ROOT volumes share its disk.
+    `volume_use` has the last measurements by volume id. Nothing measures the disk while the
+    instance is down, so the measurements of such an instance may be outdated, and are ignored.
+    """
+    source = pod.reservation
+    assert source is not None
+    if not pod.has_live_tasks:
+        return None
+    root_uses = (volume_use.get(v.id) for v in source.volumes if v.kind is VolumeKind.ROOT)
+    if all(use is None or use.free >= AGENT_NEEDS_MB for use in root_uses):
+        return None
     return (
-        f"the disk of agent {held.hostname} has less than {AGENT_NEEDS_MB} MB free, and the agent"
+        f"the disk of agent {source.hostname} has less than {AGENT_NEEDS_MB} MB free, and the agent"
         " may exit if it starts or stops a task. Free some MB there first"
     )
 
 
-def busy(ledger: Ledger, pod: Pod) -> str:
-    """Return why the instance must not be stopped at this moment; "" if it may."""
-    full = source_full(ledger.observed.used, pod)
-    return full or obstacle(ledger, Activity.MOVE, pod.name, WAIT, but=OF_PEERS)
+def why_stop_must_wait(ledger: Ledger, pod: Pod) -> str | None:
+    """Return why the move must not stop the instance yet: a full disk, or another operation.
+
+    Switchovers and drills (`OF_PEERS`) do not count here. The disruption gate, which the move asks
+    next and which limits intentional stops, considers them.
+    """
+    if why := why_source_disk_full(ledger.observed.used, pod):
+        return why
+    return obstacle(ledger, Activity.MOVE, pod.name, WAIT, but=OF_PEERS) or None

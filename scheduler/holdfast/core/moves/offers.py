@@ -1,4 +1,23 @@
-"""Uses offers for moves: reserves targets, and launches receivers and senders."""
+"""Uses offers for moves: reserves the targets, and launches the tasks that copy the volumes.
+
+A move copies an instance's volumes from its *source* reservation to a new *target* reservation. A
+*session* is one try to copy: a receiver task on the target, and then a sender task on the source.
+An instance with replicated (Ceph) volumes only needs the reservation, because nothing is copied.
+
+In each step of the core, `MoveRunner` calls `request_offer` for each move that needs an offer.
+Later in the step, the core passes the offers to `use_offers`. The state of the move decides their
+use:
+
+| the move has | use of the offer |
+| --- | --- |
+| no target | reserve a target, and launch the first receiver |
+| a target that needs no copy | confirm that the reservation exists |
+| a target, but no session | launch a new receiver, which continues the copy |
+| a session | launch the sender |
+
+`pod` is the record of the moving instance. A *pool* has the offered resources of one agent and
+role.
+"""
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
@@ -11,7 +30,7 @@ from holdfast.core.instances.encryption import keys_to_make
 from holdfast.core.launch.executor_release import checks_stamps
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.moves import conversion, launch
-from holdfast.core.moves.obstacles import lacks_key, source_full, why_not_copied
+from holdfast.core.moves.obstacles import why_key_missing, why_not_copyable, why_source_disk_full
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.cannot_encrypt import left_out
 from holdfast.core.offers.near import NearFirst
@@ -31,171 +50,227 @@ from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
 
 Launched = tuple[PoolKey, list[Json]]
+"""The pool whose offers are accepted, and the offer operations for the ACCEPT call."""
 
 SEARCH_SECONDS = 10.0
-"""So often all agents are asked again while a move has no target."""
+"""While a move has no target, offers of all agents are requested again at this interval."""
 
 DOWN_SECONDS = 20.0
-"""An instance that has not started for so long is copied as it is."""
+"""An instance that has been down this long is copied without waiting for its restart."""
 
 
 @dataclass(slots=True)
-class _Want:
-    """A move waits for an offer `since` then, for what `key` names."""
+class _OfferRequest:
+    """A move's wait for an offer."""
 
     key: str
+    """Identifies the wait. It changes with the move's phase, session or number of failures."""
     since: float
+    """When the wait began."""
     refusals: dict[str, str] = field(default_factory=dict)
+    """Why offers were of no use, by hostname."""
 
 
 class MoveOffers:
-    """The runner says in each step which moves `want` an offer."""
+    """Tracks which moves wait for an offer, and serves them when offers arrive."""
 
     def __init__(
         self,
         ledger: Ledger,
-        out: Outbox,
+        outbox: Outbox,
         settings: LaunchSettings,
         new_id: Callable[[], str],
         inspections: Inspections,
     ) -> None:
-        self._ledger, self._out, self._new_id = ledger, out, new_id
-        self._inspections, self._near = inspections, NearFirst(ledger, inspections)
+        self._ledger = ledger
+        """The service's records in memory."""
+        self._outbox = outbox
+        """Collects the log lines of the step."""
+        self._new_id = new_id
+        self._inspections = inspections
+        """Knows the features of agents, such as their isolators."""
+        self._near_replicas = NearFirst(ledger, inspections)
+        """Prefers agents that are near the storage of replicated volumes."""
         self._launches = launch.TransferLaunches(ledger, settings, new_id)
-        self._wants: dict[str, _Want] = {}
-        self._former: dict[str, _Want] = {}
-        self._subscribed: float | None = None
+        self._requests: dict[str, _OfferRequest] = {}
+        """The requests of this step, by instance name."""
+        self._previous_requests: dict[str, _OfferRequest] = {}
+        """The requests of the previous step. A repeated request keeps its time and refusals."""
+        self._subscribed_at: float | None = None
 
-    def begin_step(self, subscribed: float | None) -> None:
-        """Forget the wants that are not repeated, and all from before a subscription."""
-        self._former = self._wants if subscribed == self._subscribed else {}
-        self._wants, self._subscribed = {}, subscribed
+    def begin_step(self, subscribed_at: float | None) -> None:
+        """Start a step without requests. After a new subscription, all waits begin again."""
+        self._previous_requests = self._requests if subscribed_at == self._subscribed_at else {}
+        self._requests = {}
+        self._subscribed_at = subscribed_at
 
-    def want(self, move: Move, now: float) -> tuple[float, Mapping[str, str]]:
-        """Note that the move needs an offer. Return for how long, and who has refused it why."""
+    def request_offer(self, move: Move, now: float) -> tuple[float, Mapping[str, str]]:
+        """Record that the move needs an offer in this step.
+
+        Return the seconds that it has waited, and by hostname why offers were of no use.
+        """
         key = f"{move.id} {move.since} {move.session.id if move.session else move.failures}"
-        known = self._former.get(move.pod)
-        want = self._wants[move.pod] = known if known and known.key == key else _Want(key, now)
-        return now - want.since, dict(want.refusals)
+        request = self._previous_requests.get(move.pod)
+        if request is None or request.key != key:
+            request = _OfferRequest(key, now)
+        self._requests[move.pod] = request
+        return now - request.since, dict(request.refusals)
 
     def needs(self, now: float) -> Iterator[str]:
-        """Yield what offers are wanted for. They keep coming, so that no pause waits for them."""
+        """Yield a label for each need of offers. A new label makes the core send REVIVE.
+
+        A move with a target always has a need, so that offers are not suppressed. The restart of
+        the stopped instance then does not have to wait for them.
+        """
         for name, move in self._ledger.moves.items():
             if move.copies:
                 yield f"the move {move.id}"
-            if (want := self._wants.get(name)) is not None:
-                again = "" if move.copies else (now - want.since) // SEARCH_SECONDS
-                yield f"the move {want.key} {again}"
+            request = self._requests.get(name)
+            if request is not None:
+                search_round = "" if move.copies else (now - request.since) // SEARCH_SECONDS
+                yield f"the move {request.key} {search_round}"
 
     def agents(self) -> Iterator[str]:
-        """Yield the agents whose offers are wanted again soon."""
+        """Yield the ids of the source and target agents whose offers are needed again soon."""
         for name, move in self._ledger.moves.items():
-            pod = self._ledger.pods.get(name)
-            steady = move.session and move.session.sender and not move.session.over
-            if not move.copies or (steady and move.phase is MovePhase.COPYING):
+            if not move.copies:
                 continue
+            has_both_tasks = move.session and move.session.sender and not move.session.over
+            if has_both_tasks and move.phase is MovePhase.COPYING:
+                continue
+            pod = self._ledger.pods.get(name)
             if move.target is not None and pod is not None and pod.reservation is not None:
-                yield from (move.target.agent_id, pod.reservation.agent_id)
+                yield move.target.agent_id
+                yield pod.reservation.agent_id
 
     def use(
         self, owner: Owner, agents: OfferedAgents, region: str | None, now: float
     ) -> Iterator[Launched]:
-        """Yield where something is launched and the operations, which are in the records by now."""
+        """Match the offers with the requests, and yield the offer operations for each agent.
+
+        The records already contain each launch when it is yielded. `owner` makes the roles and
+        labels of the service's reservations. `region` is the service's home region, if any.
+        """
         ledger = self._ledger
-        for name, want in list(self._wants.items()):
-            move, pod = ledger.moves[name], ledger.pods.get(name)
+        for name, request in list(self._requests.items()):
+            move = ledger.moves[name]
+            pod = ledger.pods.get(name)
             if pod is None or pod.reservation is None or pod.reservation.resource_id != move.source:
                 continue
-            if found := ledger.observed.unrecorded.instance(name, ledger.task_prefix):
-                why = f"{found} runs, but no record knows it"  # it may run on the target
-                want.refusals[move.target_host or move.source_host] = why
-                continue
-            why = conversion.why_lost(ledger, move) or conversion.waits_for(ledger, move, pod)
-            if why := why or lacks_key(ledger, pod, move):
-                want.refusals |= dict.fromkeys(
-                    filter(None, (move.source_host, move.target_host)), why
-                )
+            if refusals := self._refusals_for_any_offer(move, pod):
+                request.refusals |= refusals
                 continue
             if move.phase is MovePhase.RESERVED:
-                self._confirm(move, agents)
+                self._confirm_target(move, agents)
                 continue
             if move.session is not None:
-                launched = self._send(move, pod, agents, want, now)
+                launched = self._launch_sender(move, pod, agents, request, now)
             elif move.target is not None:
-                launched = self._receive_again(owner, move, pod, agents, want, now)
-            elif self._has_turn(pod):
-                launched = self._reserve(owner, move, pod, agents, region, want, now)
+                launched = self._relaunch_receiver(owner, move, pod, agents, request, now)
+            elif not self._is_type_moving(pod.type):
+                launched = self._reserve_target(owner, move, pod, agents, region, request, now)
             else:
                 continue
             if launched is not None:
-                del self._wants[name]
+                del self._requests[name]
                 yield launched
 
-    def _has_turn(self, pod: Pod) -> bool:
-        others = (name for name, move in self._ledger.moves.items() if move.copies)
-        return all(type_of(name) != pod.type for name in others)
+    def _refusals_for_any_offer(self, move: Move, pod: Pod) -> dict[str, str]:
+        """Return by hostname why the move can use no offer at present. It is empty if it can."""
+        ledger = self._ledger
+        # After a restore of the records, a task that they lack may be running on the target.
+        if task_id := ledger.observed.unrecorded.instance(move.pod, ledger.task_prefix):
+            return {move.target_host or move.source_host: f"{task_id} runs, but no record knows it"}
+        why = (
+            conversion.why_images_lost(ledger, move)
+            or conversion.why_not_attachable(ledger, move, pod)
+            or why_key_missing(ledger, pod, move)
+        )
+        if not why:
+            return {}
+        refusals = {move.source_host: why}
+        if move.target_host:
+            refusals[move.target_host] = why
+        return refusals
 
-    def _reserve(
+    def _is_type_moving(self, pod_type: str) -> bool:
+        """Return whether an instance of the type has a target. They move one at a time."""
+        moves = self._ledger.moves
+        return any(move.copies and type_of(name) == pod_type for name, move in moves.items())
+
+    def _reserve_target(
         self,
         owner: Owner,
         move: Move,
         pod: Pod,
         agents: OfferedAgents,
         region: str | None,
-        want: _Want,
+        request: _OfferRequest,
         now: float,
     ) -> Launched | None:
-        """Choose the target by the placement rules, and launch the first receiver there."""
-        ledger, held = self._ledger, pod.reservation
-        assert held is not None
-        same_host = move.to == held.hostname
-        spec = conversion.spec_for(ledger, move, pod, same_host)
-        peers = ledger.index.peers_of(pod.name, pod.type)
-        extras: list[launch.Extra] = []
+        """Choose the target by the placement rules, reserve it, and launch the first receiver.
 
-        def ask(pool: AgentPool) -> Placement | Refusal:
+        Return None if no offered agent fits.
+        """
+        ledger = self._ledger
+        source = pod.reservation
+        assert source is not None
+        spec = conversion.spec_to_reserve(ledger, move, pod, same_host=move.to == source.hostname)
+        peers = ledger.index.peers_of(pod.name, pod.type)
+        receiver_extras: list[launch.TransferExtras] = []  # `try_agent` appends when it succeeds
+
+        def try_agent(pool: AgentPool) -> Placement | Refusal:
             if pool.hostname in move.avoid:
                 return Refusal("move", "it was tried, and was of no use")
-            before = pool.free(spec.pre_reserved_role)
-            found = (
-                closed(ledger, pool.hostname, pool.unavailability, now)
+            free_before = pool.free(spec.pre_reserved_role)
+            refusal = (
+                closed(ledger, pool.hostname, pool.unavailability, now)  # for maintenance
                 or self._inspections.refusal(spec, pool, now, pod)
                 or left_out(ledger, spec, pool, now)
-                or place(owner, spec, pod.name, pool, peers, region, self._new_id, held.ports)
             )
-            if isinstance(found, Refusal) or move.reattaches(pod):
-                return found
-            extra = self._launches.extra(pool, found.reservation, port=True)
-            if isinstance(extra, Refusal):
-                pool.leave(before)
-                return extra
-            extras.append(extra)
-            return found
+            if refusal:
+                return refusal
+            placed = place(owner, spec, pod.name, pool, peers, region, self._new_id, source.ports)
+            if isinstance(placed, Refusal) or move.reattaches(pod):
+                return placed
+            extras = self._launches.borrow(pool, placed.reservation, needs_port=True)
+            if isinstance(extras, Refusal):
+                pool.leave(free_before)  # undo the placement
+                return extras
+            receiver_extras.append(extras)
+            return placed
 
-        def is_out(pool: AgentPool) -> bool:
-            return pool.hostname != move.to if move.to else pool.hostname == held.hostname
+        def is_excluded(pool: AgentPool) -> bool:
+            if move.to:  # the operator has named the host
+                return pool.hostname != move.to
+            return pool.hostname == source.hostname
 
-        without = {pool.agent_id for pool in agents.by_key.values() if is_out(pool)}
+        excluded_ids = {pool.agent_id for pool in agents.by_key.values() if is_excluded(pool)}
         role = role_for(ledger.service, spec.pre_reserved_role)
         if spec.data_outlives_agent:
-            found = self._near.place(spec, role, peers, ask, without, agents=agents, now=now)
+            result = self._near_replicas.place(
+                spec, role, peers, try_agent, excluded_ids, agents=agents, now=now
+            )
         else:
-            found = agents.place(spec, role, peers, ask, without)
-        if not isinstance(found, Placement):
-            want.refusals.update(found or {})
+            result = agents.place(spec, role, peers, try_agent, excluded_ids)
+        if not isinstance(result, Placement):
+            request.refusals.update(result or {})
             return None
-        host = found.reservation.hostname
+        host = result.reservation.hostname
         if move.reattaches(pod):
-            self._out.log(f"reserving room for {pod.name} on {host}")
+            self._outbox.log(f"reserving room for {pod.name} on {host}")
             reserved = replace(move.entering(MovePhase.RESERVED, now), target_host=host)
-            ledger.put_move(replace(reserved, target=found.reservation, disposable=True))
-            return found.pool, operations.accepting(reserve=found.reserve)
-        self._out.log(f"copying {pod.name} from {held.hostname} to {host}")
+            ledger.put_move(replace(reserved, target=result.reservation, disposable=True))
+            return result.pool, operations.accepting(reserve=result.reserve)
+        self._outbox.log(f"copying {pod.name} from {source.hostname} to {host}")
         copying = replace(move.entering(MovePhase.COPYING, now), target_host=host)
-        return self._receive(copying, pod, found, extras[-1], now)
+        return self._launch_receiver(copying, pod, result, receiver_extras[-1], now)
 
-    def _confirm(self, move: Move, agents: OfferedAgents) -> None:
-        """Note that all of a target exists on which nothing was launched."""
+    def _confirm_target(self, move: Move, agents: OfferedAgents) -> None:
+        """Record that the target exists, once an offer has all of it.
+
+        Only an offer can confirm this target, because no task is launched on it.
+        """
         target = move.target
         assert target is not None
         pool = agents.holding(target)
@@ -204,102 +279,145 @@ class MoveOffers:
         if not missing_parts(target, pool.seen(target)):
             self._ledger.put_move(replace(move, target=target.settled()))
 
-    def _receive_again(
-        self, owner: Owner, move: Move, pod: Pod, agents: OfferedAgents, want: _Want, now: float
+    def _relaunch_receiver(
+        self,
+        owner: Owner,
+        move: Move,
+        pod: Pod,
+        agents: OfferedAgents,
+        request: _OfferRequest,
+        now: float,
     ) -> Launched | None:
-        """Launch a receiver on what earlier sessions have copied."""
+        """Launch a receiver on the target of an earlier session. Return None if no offer fits."""
+        ledger = self._ledger
         target = move.target
         assert target is not None
-        role = role_for(self._ledger.service, target.pre_reserved_role)
+        role = role_for(ledger.service, target.pre_reserved_role)
         pool = agents.holding(target) or agents.by_key.get(PoolKey(target.agent_id, role))
+        if pool is None:
+            return None
         # After a restore of the records, a task that they lack may have used the target until now.
-        unrecorded, prefix = self._ledger.observed.unrecorded, self._ledger.task_prefix
-        if pool is None or unrecorded.releasing(pod.name, prefix, now) == target.agent_id:
+        just_used_agent_id = ledger.observed.unrecorded.releasing(pod.name, ledger.task_prefix, now)
+        if just_used_agent_id == target.agent_id:
             return None
-        before = pool.free(target.pre_reserved_role)
-        spec = conversion.spec_for(self._ledger, move, pod, move.to == move.source_host)
-        found = resume(owner, spec, pod.name, target, pool, self._new_id)
-        if isinstance(found, Refusal):
-            want.refusals[move.target_host] = str(found)
+        free_before = pool.free(target.pre_reserved_role)
+        spec = conversion.spec_to_reserve(ledger, move, pod, same_host=move.to == move.source_host)
+        placement = resume(owner, spec, pod.name, target, pool, self._new_id)
+        if isinstance(placement, Refusal):
+            request.refusals[move.target_host] = str(placement)
             return None
-        extra = self._launches.extra(pool, found.reservation, port=True)
-        if isinstance(extra, Refusal):
-            pool.leave(before)
-            want.refusals[move.target_host] = str(extra)
+        extras = self._launches.borrow(pool, placement.reservation, needs_port=True)
+        if isinstance(extras, Refusal):
+            pool.leave(free_before)  # undo the placement
+            request.refusals[move.target_host] = str(extras)
             return None
-        return self._receive(move, pod, found, extra, now)
+        return self._launch_receiver(move, pod, placement, extras, now)
 
-    def _receive(
-        self, move: Move, pod: Pod, found: Placement, extra: launch.Extra, now: float
+    def _launch_receiver(
+        self, move: Move, pod: Pod, placement: Placement, extras: launch.TransferExtras, now: float
     ) -> Launched:
-        id_ = self._launches.task_id(pod, RECEIVER)
-        receiver = TransferTask(id_, found.reservation.agent_id, TaskState.STAGING, now)
-        session = Session(self._new_id(), extra.port, receiver)
-        service = self._ledger.service.name
-        self._ledger.key_orders += keys_to_make(service, move.target, found.reservation)
-        target = found.reservation
-        if _sender_checks_stamps(pod):  # else the target gets the stamp of the source, as data
-            target, stamps = count_launch(self._ledger, target, now)
-            extra = replace(extra, stamps=stamps)
+        """Record a new session with its receiver, and return the operations that launch it."""
+        ledger = self._ledger
+        target = placement.reservation
+        receiver_id = self._launches.new_task_id(pod, RECEIVER)
+        receiver = TransferTask(receiver_id, target.agent_id, TaskState.STAGING, now)
+        session = Session(self._new_id(), extras.port, receiver)
+        ledger.key_orders += keys_to_make(ledger.service.name, move.target, target)
+        # A sender that does not know stamps copies the source's stamp to the target, as data.
+        if _sender_checks_stamps(pod):
+            target, stamps = count_launch(ledger, target, now)
+            extras = replace(extras, stamps=stamps)
         move = replace(move, target=target, session=session)
-        self._ledger.put_move(move)
-        agent = self._inspections.features(receiver.agent_id)
-        store = agent.image_store if agent else ""
-        return found.pool, operations.accepting(
-            unreserve=found.unreserve,
-            reserve=found.reserve,
-            create=found.create,
-            infos=[self._launches.receiver(move, pod, found, extra, store)],
+        ledger.put_move(move)
+        agent_features = self._inspections.features(receiver.agent_id)
+        image_store = agent_features.image_store if agent_features else ""
+        return placement.pool, operations.accepting(
+            unreserve=placement.unreserve,
+            reserve=placement.reserve,
+            create=placement.create,
+            infos=[self._launches.receiver_info(move, pod, placement, extras, image_store)],
         )
 
-    def _send(
-        self, move: Move, pod: Pod, agents: OfferedAgents, want: _Want, now: float
+    def _launch_sender(
+        self, move: Move, pod: Pod, agents: OfferedAgents, request: _OfferRequest, now: float
     ) -> Launched | None:
-        """Launch the sender beside the tasks of the instance, or alone if that stays down."""
-        ledger, held = self._ledger, pod.reservation
-        assert held is not None
+        """Launch the sender beside the instance's tasks, or alone if the instance stays down.
+
+        Return None if the sender cannot start with these offers.
+        """
+        ledger = self._ledger
+        source = pod.reservation
+        assert source is not None
         assert move.session is not None
-        role = role_for(ledger.service, held.pre_reserved_role)
-        beside = pod.has_live_tasks
-        pool = agents.by_key.get(PoolKey(held.agent_id, role)) if beside else agents.holding(held)
-        if pool is None or pod.name in agents.resized:
+        pool = self._pool_for_sender(pod, agents, now)
+        if pool is None:
             return None
-        if why_not_copied(ledger, pod) or source_full(ledger.observed.used, pod):
+        is_beside_tasks = pod.has_live_tasks
+        extras = self._launches.borrow(pool, source, needs_port=False, beside=is_beside_tasks)
+        if isinstance(extras, Refusal):
+            request.refusals[move.source_host] = str(extras)
             return None
-        if beside and not any(t.state is TaskState.RUNNING and not t.stopping for t in pod.tasks):
-            return None
-        if not beside and not (self._stays_down(pod, now) and has_volumes(held, pool.seen(held))):
-            return None
-        extra = self._launches.extra(pool, held, port=False, beside=beside)
-        if isinstance(extra, Refusal):
-            want.refusals[move.source_host] = str(extra)
-            return None
-        if held.volumes and _sender_checks_stamps(pod):
-            held, stamps = count_launch(ledger, held, now)
-            extra, pod = replace(extra, stamps=stamps), replace(pod, reservation=held)
+        if source.volumes and _sender_checks_stamps(pod):
+            source, stamps = count_launch(ledger, source, now)
+            extras = replace(extras, stamps=stamps)
+            pod = replace(pod, reservation=source)
             ledger.put_pod(pod)
-        id_ = self._launches.task_id(pod, SENDER)
-        sender = TransferTask(id_, pool.agent_id, TaskState.STAGING, now)
+        sender_id = self._launches.new_task_id(pod, SENDER)
+        sender = TransferTask(sender_id, pool.agent_id, TaskState.STAGING, now)
         session = replace(move.session, sender=sender, executor=pod.executor_id)
         move = replace(move, session=session)
-        if not beside:
+        if not is_beside_tasks:
             move = replace(move.entering(MovePhase.STOPPED, now), offline=True, stopped_at=None)
-            self._out.log(f"{pod.name} does not run, and stays down while it is copied")
+            self._outbox.log(f"{pod.name} does not run, and stays down while it is copied")
         ledger.put_move(move)
-        return pool.key, [operations.launch([self._launches.sender(move, pod, pool, extra)])]
+        return pool.key, [operations.launch([self._launches.sender_info(move, pod, pool, extras)])]
+
+    def _pool_for_sender(self, pod: Pod, agents: OfferedAgents, now: float) -> AgentPool | None:
+        """Return the offers of the source's agent if a sender may start there now, or None."""
+        ledger = self._ledger
+        source = pod.reservation
+        assert source is not None
+        if pod.has_live_tasks:
+            role = role_for(ledger.service, source.pre_reserved_role)
+            pool = agents.by_key.get(PoolKey(source.agent_id, role))
+        else:
+            pool = agents.holding(source)
+        if pool is None or pod.name in agents.resized:
+            return None
+        if why_not_copyable(ledger, pod) or why_source_disk_full(ledger.observed.used, pod):
+            return None
+        if pod.has_live_tasks:
+            # The sender joins the instance's executor, so a task must keep that executor alive.
+            may_start = any(t.state is TaskState.RUNNING and not t.stopping for t in pod.tasks)
+        else:
+            may_start = self._stays_down(pod, now) and has_volumes(source, pool.seen(source))
+        return pool if may_start else None
 
     def _stays_down(self, pod: Pod, now: float) -> bool:
-        """Return whether an instance of which nothing runs is not about to serve again."""
+        """Return whether an instance without live tasks is unlikely to serve again soon.
+
+        A sender that runs alone takes the reservation, and keeps the instance down for the entire
+        copy. So the move first gives the instance a chance to restart.
+        """
         assert pod.reservation is not None
+        ledger = self._ledger
         if not all(task.dead for task in pod.tasks):
             return False
-        if pod.reservation.hostname in self._ledger.cordons or not is_down(self._ledger, pod):
+        is_host_in_maintenance = pod.reservation.hostname in ledger.cordons
+        # `is_down` is false if none of the ended tasks is expected to run.
+        if is_host_in_maintenance or not is_down(ledger, pod):
             return True
-        awaited = obstacle(self._ledger, Activity.MOVE, pod.name, WAIT, but=OF_PEERS)
-        fails = any(task.failures > 1 for task in pod.tasks) and not awaited
-        return fails or now - max(task.since for task in pod.tasks) >= DOWN_SECONDS
+        other_operation = obstacle(ledger, Activity.MOVE, pod.name, WAIT, but=OF_PEERS)
+        fails_repeatedly = any(task.failures > 1 for task in pod.tasks)
+        if fails_repeatedly and not other_operation:
+            return True
+        return now - max(task.since for task in pod.tasks) >= DOWN_SECONDS
 
 
 def _sender_checks_stamps(pod: Pod) -> bool:
-    """The sender runs in the executor of the instance, or else in a new one."""
+    """Return whether the sender's executor supports stamps.
+
+    A stamp is an id and a counter in a volume, by which an executor notices a wrong or older
+    directory. A new executor supports them, but the instance's running executor may be too old.
+    """
     return not pod.has_live_tasks or checks_stamps(pod.executor)

@@ -1,4 +1,15 @@
-"""Begins, changes and cancels moves, as operators order. Each function returns the answer."""
+"""Carries out the operator's commands that begin, change and cancel moves.
+
+A move takes an instance from its *source* reservation to a *target* on another agent or disk, with
+its data. The *switch* is the moment at which the instance gets the target. A move can be changed or
+cancelled only before that. An *evacuation* closes a host, and moves all instances away from it. A
+*conversion* (`--storage`) is a move between local volumes and replicated volumes in Ceph.
+
+The command handler calls the public functions. They only check the command and change the records
+in `ledger`; `MoveRunner` does the work later. Each returns the reply for the operator, or raises
+Conflict, Invalid or NotFound. `pod` is the record of an instance, and `command.target` is the name
+of the instance or host that the command addresses.
+"""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -11,8 +22,13 @@ from holdfast.core.instances.outside_volumes import why_stop_erases
 from holdfast.core.instances.replace import known_pod
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.moves import conversion
-from holdfast.core.moves.obstacles import lacks_key, source_full, source_lost, why_not_copied
-from holdfast.core.moves.target import forbidden_target
+from holdfast.core.moves.obstacles import (
+    why_key_missing,
+    why_not_copyable,
+    why_source_disk_full,
+    why_source_unreadable,
+)
+from holdfast.core.moves.target import policy_refusal
 from holdfast.core.placement.guardrails import forbidden_anywhere, forbidden_location
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.kept_kind import has_other_kind, with_kept_kind
@@ -29,94 +45,148 @@ from holdfast.service.hostnames import hostname_warning
 from holdfast.service.instance_names import type_of
 from holdfast.service.volume_kinds import storages_of
 
-Order = od.MovePod | od.EmptyHost
-
-WITH_DATA = " with its data"
+MoveCommand = od.MovePod | od.EmptyHost
 
 
 def move_pod(
-    ledger: Ledger, order: od.MovePod, new_id: Callable[[], str], now: float
+    ledger: Ledger, command: od.MovePod, new_id: Callable[[], str], now: float
 ) -> str | tuple[Outcome, str]:
-    """Begin a move. Given again, the order changes the limit and the longest pause."""
-    _refuse_bad_numbers(order)
-    name = order.target
+    """Begin a move. For a moving instance, change the bandwidth limit and the longest pause.
+
+    The reply comes with the outcome UNCHANGED if the instance is at its destination already.
+    """
+    _refuse_bad_numbers(command)
+    name = command.target
     pod = known_pod(ledger, name)
-    if order.to:
-        refuse_bad_hostname(order.to)
-    known = ledger.moves.get(name)
-    if known is not None and known.phase in BEFORE_SWITCH:
-        if order.to and order.to not in (known.to, known.target_host):
-            raise Conflict(
-                f"{name} is moving to {known.target_host or known.to or 'another agent'} already."
-                f" Nothing was changed. To stop that, type `holdfast pod move {name} --cancel`"
-            )
-        if order.storage and order.storage != known.storage:
-            raise Conflict(
-                f"{name} is moving already, but not to {conversion.place_words(order.storage)}."
-                f" Nothing was changed. To stop that, type `holdfast pod move {name} --cancel`"
-            )
-        return _change(ledger, known, order)
+    if command.to:
+        refuse_bad_hostname(command.to)
+    last_move = ledger.moves.get(name)
+    if last_move is not None and last_move.phase in BEFORE_SWITCH:
+        _refuse_other_destination(last_move, command)
+        return _change_settings(ledger, last_move, command)
     if pod.reservation is None:
         raise Conflict(f"{name} has no reservation yet; there is nothing to move")
     if ledger.rank(name) is None:
         raise Conflict(f"{name} is being decommissioned; nothing was changed")
-    if order.storage and not conversion.is_needed(ledger, pod, order.storage, order.force):
-        if not order.to:
-            there = conversion.place_words(order.storage)
-            return Outcome.UNCHANGED, f"{name} is already there, on {there}. Nothing was changed"
-        order = replace(order, storage="")
-    stays = order.to == pod.reservation.hostname and not order.storage
-    if stays and pod.data_outlives_agent:
-        return Outcome.UNCHANGED, f"{name} is already there, on {order.to}. Nothing was changed"
-    if stays and not order.force and _has_its_volumes(ledger, pod):
-        return Outcome.UNCHANGED, (
-            f"{name} is already there, on {order.to}. Nothing was changed. To move it to another"
+    if command.storage and not conversion.is_needed(ledger, pod, command.storage, command.force):
+        if not command.to:
+            storage = conversion.describe_storage(command.storage)
+            return Outcome.UNCHANGED, f"{name} is already there, on {storage}. Nothing was changed"
+        command = replace(command, storage="")  # an ordinary move to the named host remains
+    if reply := _why_move_is_needless(ledger, pod, command):
+        return Outcome.UNCHANGED, reply
+    _refuse_impossible_move(ledger, pod, command)
+    if command.to:
+        # The operator may just have enabled encryption on that host, so try all agents again.
+        _forget_encryption_failures(ledger, pod.type)
+    move = _begin_move(ledger, pod, command, new_id, now)
+    return _describe_new_move(move, pod) + _remarks(ledger, pod)
+
+
+def _refuse_other_destination(move: Move, command: od.MovePod) -> None:
+    """Raise Conflict if the command names another host or storage than the running move has."""
+    name = command.target
+    if command.to and command.to not in (move.to, move.target_host):
+        raise Conflict(
+            f"{name} is moving to {move.target_host or move.to or 'another agent'} already."
+            f" Nothing was changed. To stop that, type `holdfast pod move {name} --cancel`"
+        )
+    if command.storage and command.storage != move.storage:
+        raise Conflict(
+            f"{name} is moving already, but not to {conversion.describe_storage(command.storage)}."
+            f" Nothing was changed. To stop that, type `holdfast pod move {name} --cancel`"
+        )
+
+
+def _why_move_is_needless(ledger: Ledger, pod: Pod, command: od.MovePod) -> str | None:
+    """Return the reply if the command names the instance's own host, and would change nothing.
+
+    A move within one host is useful if it gives the instance other volumes, or with `--recopy`
+    (`command.force`).
+    """
+    assert pod.reservation is not None
+    name = command.target
+    if command.to != pod.reservation.hostname or command.storage:
+        return None
+    if pod.data_outlives_agent:
+        return f"{name} is already there, on {command.to}. Nothing was changed"
+    if not command.force and _volumes_match_definition(ledger, pod):
+        return (
+            f"{name} is already there, on {command.to}. Nothing was changed. To move it to another"
             " disk of that host, add --recopy"
         )
-    why = source_lost(pod) or why_not_copied(ledger, pod) or source_full(ledger.observed.used, pod)
-    if why := why or lacks_key(ledger, pod) or why_stop_erases(ledger, pod):
+    return None
+
+
+def _refuse_impossible_move(ledger: Ledger, pod: Pod, command: od.MovePod) -> None:
+    """Raise Conflict if the instance cannot be copied, or must not go to the named host."""
+    name = command.target
+    why = (
+        why_source_unreadable(pod)
+        or why_not_copyable(ledger, pod)
+        or why_source_disk_full(ledger.observed.used, pod)
+        or why_key_missing(ledger, pod)
+        or why_stop_erases(ledger, pod)
+    )
+    if why:
         raise Conflict(f"{name} cannot move: {why}. Nothing was changed")
     if breach := forbidden_anywhere(ledger.guardrails, ledger.service.pod(pod.type)):
         raise Conflict(f"{name} cannot move: {breach}. Nothing was changed")
-    if order.to and (refusal := closed(ledger, order.to)):
-        raise Conflict(f"{order.to} is in maintenance, and {refusal.detail}. Nothing was changed")
-    if why := _forbidden_host(ledger, pod, order):
+    maintenance = closed(ledger, command.to) if command.to else None
+    if maintenance:
         raise Conflict(
-            f"{name} cannot move to {order.to}: {why}. Nothing was changed. Without --to, it goes"
-            " to an agent that the policy allows"
+            f"{command.to} is in maintenance, and {maintenance.detail}. Nothing was changed"
         )
-    if order.to:  # its disk may just have been made to encrypt
-        ledger.observed.cannot_encrypt = {
-            k: v for k, v in ledger.observed.cannot_encrypt.items() if k[1] != pod.type
-        }
-    move = _begin(ledger, pod, order, new_id, now)
-    to = "another disk there" if move.to == move.source_host else move.to or "another agent"
-    data = WITH_DATA
+    if why_forbidden := _why_policy_forbids_host(ledger, pod, command):
+        raise Conflict(
+            f"{name} cannot move to {command.to}: {why_forbidden}. Nothing was changed. Without"
+            " --to, it goes to an agent that the policy allows"
+        )
+
+
+def _forget_encryption_failures(ledger: Ledger, pod_type: str) -> None:
+    """Forget which agents could not encrypt volumes. The keys are (agent id, pod type)."""
+    failures = ledger.observed.cannot_encrypt
+    ledger.observed.cannot_encrypt = {
+        key: failure for key, failure in failures.items() if key[1] != pod_type
+    }
+
+
+def _describe_new_move(move: Move, pod: Pod) -> str:
+    """Return where the instance goes, and what happens to its data."""
+    if move.to == move.source_host:
+        destination = "another disk there"
+    else:
+        destination = move.to or "another agent"
     if move.reattaches(pod):
-        data = ". Its data stays in its storage, and is attached there"
+        about_data = ". Its data stays in its storage, and is attached there"
     elif move.storage:
-        to = move.to or to
-        data = f". Its data is copied to {conversion.place_words(move.storage)}"
-    remarks = _remarks(ledger, pod)
-    return f"{name} moves from {move.source_host} to {to}{data}{remarks}"
+        destination = move.to or destination
+        about_data = f". Its data is copied to {conversion.describe_storage(move.storage)}"
+    else:
+        about_data = " with its data"
+    return f"{pod.name} moves from {move.source_host} to {destination}{about_data}"
 
 
-def empty_host(ledger: Ledger, order: od.EmptyHost, new_id: Callable[[], str], now: float) -> str:
-    """Close the host for new instances, and move those that are there. Given again, the order
-    repeats the moves that have failed."""
-    _refuse_bad_numbers(order)
-    host = order.target
+def empty_host(ledger: Ledger, command: od.EmptyHost, new_id: Callable[[], str], now: float) -> str:
+    """Close the host for new instances, and begin a move for each instance on it.
+
+    A repeated command begins the failed moves again.
+    """
+    _refuse_bad_numbers(command)
+    host = command.target
     refuse_bad_hostname(host)
     if host not in ledger.evacuations:
         ledger.put_evacuation(Evacuation(host, now))
+    # Instances that svc.yml no longer has are being removed, and need no move.
     names = sorted(name for name in ledger.names_on_host(host) if ledger.rank(name) is not None)
     remarks = ""
     for name in names:
-        known = ledger.moves.get(name)
-        if known is not None and known.phase in BEFORE_SWITCH and known.to != host:
-            _change(ledger, replace(known, evacuates=True), order)
+        last_move = ledger.moves.get(name)
+        if last_move is not None and last_move.phase in BEFORE_SWITCH and last_move.to != host:
+            _change_settings(ledger, replace(last_move, evacuates=True), command)
         else:
-            _begin(ledger, ledger.pods[name], order, new_id, now)
+            _begin_move(ledger, ledger.pods[name], command, new_id, now)
         remarks += _remarks(ledger, ledger.pods[name])
     if not names:
         return f"{host} is in maintenance: nothing starts there. No pod of this service is there"
@@ -128,95 +198,121 @@ def empty_host(ledger: Ledger, order: od.EmptyHost, new_id: Callable[[], str], n
 
 
 def open_host(ledger: Ledger, host: str, now: float) -> str:
-    """End the maintenance of a host, with or without moves."""
-    told = [_stop_emptying(ledger, host, now)] if host in ledger.evacuations else []
-    if host in ledger.cordons or not told:
-        told.append(end_maintenance(ledger, host))
-    return "; ".join(told)
+    """End the evacuation of a host, its maintenance without moves (a *cordon*), or both."""
+    replies = []
+    is_evacuated = host in ledger.evacuations
+    if is_evacuated:
+        replies.append(_end_evacuation(ledger, host, now))
+    if host in ledger.cordons or not is_evacuated:
+        replies.append(end_maintenance(ledger, host))
+    return "; ".join(replies)
 
 
-def _stop_emptying(ledger: Ledger, host: str, now: float) -> str:
-    """Open the host again, and cancel the moves away from it that have not switched."""
+def _end_evacuation(ledger: Ledger, host: str, now: float) -> str:
+    """Open the host again, and cancel the evacuation's moves that have not switched."""
     ledger.drop_evacuation(host)
-    of_host = [m for m in ledger.moves.values() if m.evacuates and m.source_host == host]
-    cancelled = sorted(move.pod for move in of_host if move.phase in BEFORE_SWITCH)
-    for move in of_host:
-        if move.phase in (*BEFORE_SWITCH, MovePhase.FAILED):
+    moves = [move for move in ledger.moves.values() if move.evacuates and move.source_host == host]
+    cancelled_names = sorted(move.pod for move in moves if move.phase in BEFORE_SWITCH)
+    for move in moves:
+        if move.phase in BEFORE_SWITCH or move.phase is MovePhase.FAILED:
             ledger.put_move(move.entering(MovePhase.CANCELLED, now).without_session())
-    text = f"{host} is no longer being emptied, and can be used again"
-    return f"{text}. Cancelled the move of {', '.join(cancelled)}" if cancelled else text
+    reply = f"{host} is no longer being emptied, and can be used again"
+    if cancelled_names:
+        reply += f". Cancelled the move of {', '.join(cancelled_names)}"
+    return reply
 
 
 def cancel_move(ledger: Ledger, name: str, now: float) -> str:
-    """Cancel a move that has not switched, or take note of one that has failed."""
+    """Cancel the instance's move if it has not switched, or stop reporting its failed move."""
     move = ledger.moves.get(name)
     if move is None:
-        known_pod(ledger, name)
+        known_pod(ledger, name)  # raises a better error for an unknown name
         raise NotFound(f"{name} is not moving; nothing was changed")
     if move.phase is MovePhase.CANCELLED:
         return f"the move of {name} is cancelled already"
     if move.phase in (MovePhase.SWITCHED, MovePhase.DONE):
         host = move.source_host
-        first = f"`holdfast maintenance end {host}`, then " if closed(ledger, host) else ""
+        reopen = f"`holdfast maintenance end {host}`, then " if closed(ledger, host) else ""
         raise Conflict(
             f"{name} has moved to {move.target_host} already. Nothing was changed. To move it back"
-            f" with all its data, type {first}`holdfast pod move {name} --to {host}`"
-            f"{_way_back(ledger, move)}"
+            f" with all its data, type {reopen}`holdfast pod move {name} --to {host}`"
+            f"{_restore_advice(ledger, move)}"
         )
     ledger.put_move(move.entering(MovePhase.CANCELLED, now).without_session())
     if move.phase is MovePhase.FAILED:
         return f"the failed move of {name} is no longer reported"
-    how = "starts again" if move.phase is MovePhase.STOPPED else "stays"
+    verb = "starts again" if move.phase is MovePhase.STOPPED else "stays"
     if move.reattaches(ledger.pods.get(name)):
-        return f"the move is cancelled: {name} {how} on {move.source_host}"
-    copy = f". The half copy on {move.target_host} is removed" if move.copies else ""
-    return f"the move is cancelled: {name} {how} on {move.source_host} with all its data{copy}"
+        return f"the move is cancelled: {name} {verb} on {move.source_host}"
+    removal = f". The half copy on {move.target_host} is removed" if move.copies else ""
+    return f"the move is cancelled: {name} {verb} on {move.source_host} with all its data{removal}"
 
 
-def _forbidden_host(ledger: Ledger, pod: Pod, order: od.MovePod) -> str:
-    """Return why the policy forbids the named host. Other moves may yet make room in its zone."""
-    if order.agent is None:
-        return ""
-    if breach := forbidden_location(ledger.guardrails, order.agent.region):
+def _why_policy_forbids_host(ledger: Ledger, pod: Pod, command: od.MovePod) -> str | None:
+    """Return why the cluster's policy forbids the named host, or None if it may be allowed.
+
+    `command.agent` is the location of that host, if known. While instances of the same type are
+    moving, only the region is checked: their moves may still make room in the host's zone.
+    """
+    if command.agent is None:
+        return None
+    if breach := forbidden_location(ledger.guardrails, command.agent.region):
         return str(breach)
-    moving = (name for name, move in ledger.moves.items() if move.phase in BEFORE_SWITCH)
-    if any(type_of(name) == pod.type for name in moving):
-        return ""
-    return str(forbidden_target(ledger, pod.name, order.agent) or "")
+    moving_names = (name for name, move in ledger.moves.items() if move.phase in BEFORE_SWITCH)
+    if any(type_of(name) == pod.type for name in moving_names):
+        return None
+    refusal = policy_refusal(ledger, pod.name, command.agent)
+    return str(refusal) if refusal else None
 
 
-def _has_its_volumes(ledger: Ledger, pod: Pod) -> bool:
-    """Return whether each volume has the type, profile, size and encryption asked for."""
+def _volumes_match_definition(ledger: Ledger, pod: Pod) -> bool:
+    """Return whether each existing volume has the defined type, profile, size and encryption."""
     assert pod.reservation is not None
-    has = {volume.path: volume for volume in pod.reservation.volumes}
+    volumes_by_path = {volume.path: volume for volume in pod.reservation.volumes}
     spec = with_kept_kind(ledger.service.pod(pod.type), pod, ledger.replicas)
-    asked = ledger.sized(spec, pod.name).volumes
-    return all(
-        volume.kind is each.kind
-        and volume.profile in (each.profiles or (None,))
-        and volume.size_mb >= each.size_mb
-        and volume.spec.encryption == each.encryption
-        for each in asked
-        if (volume := has.get(each.path)) is not None
-    )
+    for wanted in ledger.sized(spec, pod.name).volumes:
+        volume = volumes_by_path.get(wanted.path)
+        if volume is None:
+            continue
+        matches = (
+            volume.kind is wanted.kind
+            and volume.profile in (wanted.profiles or (None,))
+            and volume.size_mb >= wanted.size_mb
+            and volume.spec.encryption == wanted.encryption
+        )
+        if not matches:
+            return False
+    return True
 
 
-def _way_back(ledger: Ledger, move: Move) -> str:
-    for id_ in ledger.index.left_by(move.pod):
-        left = ledger.retired[id_]
-        held = left.reservation
-        if left.reason.code is CauseCode.MOVED and held.resource_id == move.source and held.volumes:
+def _restore_advice(ledger: Ledger, move: Move) -> str:
+    """Return how to go back to the source's volumes, or "" if they are no longer kept.
+
+    The switch *retires* the source: it is kept until an operator destroys it.
+    """
+    for retired_id in ledger.index.left_by(move.pod):
+        retired = ledger.retired[retired_id]
+        old = retired.reservation
+        is_source = retired.reason.code is CauseCode.MOVED and old.resource_id == move.source
+        if is_source and old.volumes:
             return (
-                f". `holdfast volumes restore {held.volumes[0].id}` returns to the data from before"
+                f". `holdfast volumes restore {old.volumes[0].id}` returns to the data from before"
                 " the move"
             )
     return ""
 
 
-def _begin(ledger: Ledger, pod: Pod, order: Order, new_id: Callable[[], str], now: float) -> Move:
-    """Store a new move. It inherits what the last one has yet to give up."""
+def _begin_move(
+    ledger: Ledger, pod: Pod, command: MoveCommand, new_id: Callable[[], str], now: float
+) -> Move:
+    """Store and return a new move, which replaces the record of the instance's last move.
+
+    The new move takes over the target and the copying tasks (the session) that the last move has
+    not cleaned up yet. `MoveRunner` removes them before it looks for a new target.
+    """
     assert pod.reservation is not None
-    last = ledger.moves.get(pod.name)
+    last_move = ledger.moves.get(pod.name)
+    named_host = command.to if isinstance(command, od.MovePod) else ""
     move = Move(
         id=new_id(),
         pod=pod.name,
@@ -225,57 +321,71 @@ def _begin(ledger: Ledger, pod: Pod, order: Order, new_id: Callable[[], str], no
         since=now,
         source=pod.reservation.resource_id,
         source_host=pod.reservation.hostname,
-        to=order.to if isinstance(order, od.MovePod) else "",
-        limit=order.limit or 0,
-        max_pause=order.max_pause or DEFAULT_MAX_PAUSE,
-        evacuates=pod.reservation.hostname in ledger.evacuations and not _names_host(order),
-        target=last.target if last else None,
-        disposable=last.disposable if last else False,
-        sent=last.sent if last else False,
-        session=last.session if last else None,
-        storage=order.storage if isinstance(order, od.MovePod) else "",
+        to=named_host,
+        limit=command.limit or 0,
+        max_pause=command.max_pause or DEFAULT_MAX_PAUSE,
+        evacuates=pod.reservation.hostname in ledger.evacuations and not named_host,
+        target=last_move.target if last_move else None,
+        disposable=last_move.disposable if last_move else False,
+        sent=last_move.sent if last_move else False,
+        session=last_move.session if last_move else None,
+        storage=command.storage if isinstance(command, od.MovePod) else "",
     ).without_session()
     ledger.put_move(move)
     return move
 
 
-def _names_host(order: Order) -> bool:
-    return isinstance(order, od.MovePod) and bool(order.to)
-
-
-def _change(ledger: Ledger, move: Move, order: Order) -> str:
-    limit = move.limit if order.limit is None else order.limit
-    changed = replace(move, limit=limit, max_pause=order.max_pause or move.max_pause)
+def _change_settings(ledger: Ledger, move: Move, command: MoveCommand) -> str:
+    """Store the move with the command's bandwidth limit and longest pause. Return the reply."""
+    limit = move.limit if command.limit is None else command.limit
+    changed = replace(move, limit=limit, max_pause=command.max_pause or move.max_pause)
     if limit != move.limit and move.phase is MovePhase.COPYING:
-        changed = changed.without_session()  # the next one goes on where this one is
+        # The copying tasks get the limit at their launch. New ones continue the copy.
+        changed = changed.without_session()
     ledger.put_move(changed)
-    text = f"{move.pod} is moving already"
-    if (changed.limit, changed.max_pause) == (move.limit, move.max_pause):
-        return text
-    return f"{text}, and goes on with the new settings"
+    reply = f"{move.pod} is moving already"
+    if changed.limit == move.limit and changed.max_pause == move.max_pause:
+        return reply
+    return f"{reply}, and goes on with the new settings"
 
 
-def _refuse_bad_numbers(order: Order) -> None:
-    if order.limit is not None and order.limit < 0:
+def _refuse_bad_numbers(command: MoveCommand) -> None:
+    if command.limit is not None and command.limit < 0:
         raise Invalid("the limit must not be negative; nothing was changed")
-    if order.max_pause is not None and not 0 < order.max_pause < float("inf"):
+    if command.max_pause is not None and not 0 < command.max_pause < float("inf"):
         raise Invalid("the longest pause must be more than 0 seconds; nothing was changed")
 
 
 def _remarks(ledger: Ledger, pod: Pod) -> str:
-    remarks = (_other_hostname, _kept_kind, _new_volumes, _left_behind)
-    return "".join(remark(ledger, pod) for remark in remarks)
+    """Return the warnings about the instance's stored move. Each begins with ". "."""
+    return (
+        _hostname_remark(ledger, pod)
+        + _volume_kind_remark(ledger, pod)
+        + _new_volumes_remark(ledger, pod)
+        + _host_volumes_remark(ledger, pod)
+    )
 
 
-def _other_hostname(ledger: Ledger, pod: Pod) -> str:
-    """Return a warning if the move changes the host name in the instance's image."""
+def _hostname_remark(ledger: Ledger, pod: Pod) -> str:
+    """Return a warning if the move changes the host name inside the instance's container."""
     move = ledger.moves[pod.name]
     warning = hostname_warning(ledger.service, pod.name, move.source_host)
     return f". {warning}" if warning and move.to != move.source_host else ""
 
 
-def _new_volumes(ledger: Ledger, pod: Pod) -> str:
-    """Return a remark for each volume that the move encrypts, or that loses something."""
+def _volume_kind_remark(ledger: Ledger, pod: Pod) -> str:
+    """Return a remark if svc.yml asks for another kind of volumes, and the move keeps the kind."""
+    spec = ledger.service.pod(pod.type)
+    if ledger.moves[pod.name].storage or not has_other_kind(spec, pod, ledger.replicas):
+        return ""
+    return (
+        f". {pod.name} keeps its kind of volumes. Only `holdfast pod move {pod.name} --storage"
+        f" {storages_of(spec)[0]}` gives it what svc.yml asks for"
+    )
+
+
+def _new_volumes_remark(ledger: Ledger, pod: Pod) -> str:
+    """Return a remark for each volume whose copy gets encrypted, or loses a property."""
     if ledger.moves[pod.name].reattaches(pod):
         return ""
     text = ""
@@ -288,19 +398,8 @@ def _new_volumes(ledger: Ledger, pod: Pod) -> str:
     return text + new_volumes.warnings(ledger, pod.name, copied=True)
 
 
-def _kept_kind(ledger: Ledger, pod: Pod) -> str:
-    """Return a remark if the move does not give it the kind of volumes that svc.yml asks for."""
-    spec = ledger.service.pod(pod.type)
-    if ledger.moves[pod.name].storage or not has_other_kind(spec, pod, ledger.replicas):
-        return ""
-    return (
-        f". {pod.name} keeps its kind of volumes. Only `holdfast pod move {pod.name} --storage"
-        f" {storages_of(spec)[0]}` gives it what svc.yml asks for"
-    )
-
-
-def _left_behind(ledger: Ledger, pod: Pod) -> str:
-    """Return a warning if the instance uses folders of its host."""
+def _host_volumes_remark(ledger: Ledger, pod: Pod) -> str:
+    """Return a warning if the instance uses directories of its host, which no move copies."""
     paths = [volume.host_path for volume in ledger.service.pod(pod.type).host_volumes]
     if not paths:
         return ""

@@ -1,6 +1,13 @@
-"""The phases of a move whose volumes are replicated: reserve the target, stop, and switch.
+"""Moves an instance with replicated volumes to another agent, without copying any data.
 
-Nothing is copied. The agent of the target attaches the volumes, and fences the source if need be.
+A replicated volume is an image in Ceph, which any agent can attach. So such a move has three steps:
+
+1. `MoveOffers` reserves resources on the new agent, the *target*. The move's phase is RESERVED.
+2. This module stops the instance. The phase is STOPPED.
+3. When the tasks have ended, this module *switches*: the instance gets the target reservation.
+
+The instance then starts like after any stop. The target's agent attaches the volumes, and fences
+the previous agent if necessary. `MoveRunner` calls this module in each step of the core.
 """
 
 from collections.abc import Callable, Container
@@ -8,11 +15,11 @@ from dataclasses import replace
 
 from holdfast.core.disruption.gate import Gate
 from holdfast.core.moves import switch as switching
-from holdfast.core.moves.obstacles import busy, why_not_copied
+from holdfast.core.moves.obstacles import why_not_copyable, why_stop_must_wait
 from holdfast.core.moves.offers import MoveOffers
-from holdfast.core.moves.sessions import Failure
-from holdfast.core.moves.stop import stop_for
-from holdfast.core.moves.target import unusable
+from holdfast.core.moves.sessions import MoveFailure
+from holdfast.core.moves.stop import stop_for_move
+from holdfast.core.moves.target import why_target_unusable
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.outbox import Outbox
 from holdfast.core.plans.stopping import TaskStopper
@@ -21,18 +28,20 @@ from holdfast.core.records.moves import Move, MovePhase, MoveWait
 from holdfast.core.records.pods import Pod
 from holdfast.core.replicated.supply import why_unusable
 
-FRESH_SECONDS = 15.0
+FRESH_OFFER_SECONDS = 15.0
+"""The instance is stopped only if the target's agent has made an offer within this time."""
+
 OFFER_SECONDS = 60.0
-"""An older offer of the target is no reason to stop the instance. So long one is waited for."""
+"""The move gives up its target after waiting this long for such an offer."""
 
 
 class Reattach:
-    """Takes such a move from RESERVED to SWITCHED."""
+    """Takes a move that copies nothing from the phase RESERVED to the phase SWITCHED."""
 
     def __init__(
         self,
         ledger: Ledger,
-        out: Outbox,
+        outbox: Outbox,
         new_id: Callable[[], str],
         *,
         gate: Gate,
@@ -40,44 +49,69 @@ class Reattach:
         unreachable: UnreachableAgents,
         offers: MoveOffers,
     ) -> None:
-        self._ledger, self._out, self._new_id = ledger, out, new_id
-        self._gate, self._stopper = gate, stopper
-        self._unreachable, self._offers = unreachable, offers
+        self._ledger = ledger
+        """The service's records in memory."""
+        self._outbox = outbox
+        """Collects the log lines of the step."""
+        self._new_id = new_id
+        self._gate = gate
+        """Decides whether an instance may be stopped on purpose."""
+        self._stopper = stopper
+        self._unreachable = unreachable
+        """Knows when each agent has made its last offer."""
+        self._offers = offers
 
     def advance(
-        self, move: Move, pod: Pod, away: Container[str], pause_ends: float, now: float
-    ) -> MoveWait | Failure | None:
-        """Make the next step. `away` are the ids of the agents that are no place to go."""
+        self,
+        move: Move,
+        pod: Pod,
+        unavailable_agent_ids: Container[str],
+        pause_deadline: float,
+        now: float,
+    ) -> MoveWait | MoveFailure | None:
+        """Stop the instance `pod` or switch it to the target, if the move is ready for that.
+
+        Return what the move waits for, or why it has failed. None means that the move has made
+        progress, or that the tasks are still stopping. They must have ended by `pause_deadline`.
+        """
         assert move.target is not None
-        if why := unusable(self._ledger, pod, move.target, away):
-            return Failure(why, of_target=True, final=True)
+        if why := why_target_unusable(self._ledger, pod, move.target, unavailable_agent_ids):
+            return MoveFailure(why, blames_target=True, is_permanent=True)
         if move.phase is MovePhase.RESERVED:
-            return self._stop(move, pod, now)
+            return self._stop_when_ready(move, pod, now)
         if not pod.has_live_tasks:
             self._switch(move, now)
-        elif now >= pause_ends:
+        elif now >= pause_deadline:
             allowed = f"{move.max_pause:g} s, which is all that --max-pause allows"
-            return Failure(f"the server has not stopped within {allowed}", final=True)
+            return MoveFailure(f"the server has not stopped within {allowed}", is_permanent=True)
         return None
 
-    def _stop(self, move: Move, pod: Pod, now: float) -> MoveWait | Failure | None:
+    def _stop_when_ready(self, move: Move, pod: Pod, now: float) -> MoveWait | MoveFailure | None:
+        """Stop the instance once offers have shown that the target exists and its agent is up.
+
+        An instance that is down already switches immediately.
+        """
         assert move.target is not None
-        offers = self._unreachable.has_offered(move.target.agent_id, now - FRESH_SECONDS)
-        if not (move.target.confirmed and offers):
-            waited, _ = self._offers.want(move, now)
-            if waited < OFFER_SECONDS:
+        fresh_since = now - FRESH_OFFER_SECONDS
+        has_fresh_offer = self._unreachable.has_offered(move.target.agent_id, fresh_since)
+        if not (move.target.confirmed and has_fresh_offer):
+            waited_seconds, _ = self._offers.request_offer(move, now)
+            if waited_seconds < OFFER_SECONDS:
                 return MoveWait(f"it waits for an offer of {move.target_host}")
             text = f"agent {move.target_host} does not offer what was reserved there"
-            return Failure(text, of_target=True, final=True)
-        if why := why_not_copied(self._ledger, pod) or why_unusable(self._ledger.replicas, pod):
+            return MoveFailure(text, blames_target=True, is_permanent=True)
+        why = why_not_copyable(self._ledger, pod) or why_unusable(self._ledger.replicas, pod)
+        if why:
             return MoveWait(why, blocked=True)
         if not pod.has_live_tasks:
             self._switch(replace(move, offline=True), now)
             return None
-        if why := busy(self._ledger, pod):
+        if why := why_stop_must_wait(self._ledger, pod):
             return MoveWait(why)
-        return stop_for(move, self._ledger, self._gate, self._stopper, now)
+        return stop_for_move(move, self._ledger, self._gate, self._stopper, now)
 
     def _switch(self, move: Move, now: float) -> None:
         switching.switch(self._ledger, replace(move, disposable=False), self._new_id, now)
-        self._out.log(f"{move.pod} has moved to {move.target_host}, and attaches its volumes there")
+        self._outbox.log(
+            f"{move.pod} has moved to {move.target_host}, and attaches its volumes there"
+        )

@@ -1,18 +1,25 @@
-"""Proposes the fewest moves that make the placement rules true again. Pure.
+"""Proposes the fewest moves of instances after which the placement rules hold again.
 
-Each move is tried with the placement that the core uses, after the moves before it.
+Placement rules are enforced only when an instance gets its agent. They can be violated later, for
+example after a change of svc.yml. `holdfast rebalance` shows this proposal, and can start its
+moves. This module changes no records: it reads `view`, an immutable snapshot of the service.
+
+A *layout* says on which agent each instance of a pod type is. A rule's *distance* measures how far
+a layout is from satisfying the rule, and is 0 if the rule holds. The search tries moves that lower
+the sum of the distances. It checks each move with the core's own placement code, on the resources
+that the earlier moves leave free, so that the core will accept the move.
 """
 
 import re
 from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from holdfast.core.moves.launch import borrowed
+from holdfast.core.moves.launch import borrow_resources
 from holdfast.core.moves.obstacles import (
-    source_full,
-    source_lost,
-    unreachable_words,
-    why_not_copied,
+    describe_unreachable_source,
+    why_not_copyable,
+    why_source_disk_full,
+    why_source_unreadable,
 )
 from holdfast.core.moves.target import target_spec
 from holdfast.core.placement.constraints import Refusal, first_refusal
@@ -30,254 +37,366 @@ from holdfast.service.instance_names import type_of
 from holdfast.service.model import Constraint, Operator, PodSpec
 from holdfast.service.policy.guardrails import Guardrails
 
-MOST_TRIES = 5000
-"""So many moves are tried in search of a better order than the obvious one. A try takes longer with
-more instances, and counts once more for each ten."""
+MAX_TRIES = 5000
+"""The limit of moves that the breadth-first search tries."""
 
-NAMED = 5
+INSTANCES_PER_EXTRA_TRY = 10
+"""A try takes longer with more instances, so it counts once more for each this many instances."""
 
-Room = Mapping[tuple[str, str], Free]
-"""What earlier moves leave free, by agent id and pre-reserved role."""
+MAX_NAMED = 5
+"""The limit of agents and reasons in the explanation of a rule that cannot be satisfied."""
+
+FreeByAgent = Mapping[tuple[str, str], Free]
+"""The resources that proposed moves leave free on their targets, by agent id and pre-reserved
+role. Agents that no move goes to are absent."""
 
 
 @dataclass(frozen=True, slots=True)
 class Proposed:
-    """A move between two hosts. It `mends` these rules, or else makes way for a later move."""
+    """One proposed move."""
 
     pod: str
+    """The name of the instance."""
     source: str
+    """The hostname that the instance leaves."""
     target: str
+    """The hostname that the instance goes to."""
     mends: tuple[str, ...]
+    """The rules whose distance the move lowers. Empty if it only makes way for a later move."""
 
 
 @dataclass(frozen=True, slots=True)
 class Unmended:
-    """A rule of a pod type that does not hold after the moves, and why."""
+    """A placement rule that is still violated after all proposed moves."""
 
     pod_type: str
     rule: str
+    """The rule as text."""
     why: str
+    """How the instances are distributed, and why no move improves that."""
 
 
 @dataclass(frozen=True, slots=True)
 class Proposal:
-    """The `moves` must be ordered in this sequence."""
+    """The result of the search."""
 
     moves: tuple[Proposed, ...]
+    """The moves. They must be started in this order."""
     unmended: tuple[Unmended, ...]
+    """The rules that remain violated."""
 
 
 def propose(
     view: View, agents: Sequence[Offer], reserved: Container[str] = (), only: Sequence[PodSpec] = ()
 ) -> Proposal:
-    """Return the moves for all pod types, or `only` for these. `agents` are the active ones, with
-    their free room. `reserved` has the ids of the reservations that hold CPUs on them."""
-    upkeep = view.upkeep
-    closed = {*upkeep.cordons, *view.evacuations}
-    closed.update(a.hostname for a in upkeep.answers.values() if not a.window.over(view.at))
-    pools = [AgentPool([each]) for each in agents if each.hostname not in closed]
-    _free_retired(view, pools, reserved)
+    """Return the moves for all pod types, or for the types in `only` if that is not empty.
+
+    `agents` describes each active agent, with its free resources, in the form of an offer.
+    `reserved` has the resource ids of the reservations that hold CPUs on those agents.
+    """
+    if view.uninstalling is not None:
+        return Proposal((), ())
+    closed_hosts = _hosts_in_maintenance(view)
+    pools = [AgentPool([agent]) for agent in agents if agent.hostname not in closed_hosts]
+    _count_retired_as_free(view, pools, reserved)
     moves: list[Proposed] = []
     unmended: list[Unmended] = []
-    room: Room = {}
-    for spec in (only or view.service.pods) if view.uninstalling is None else ():
-        search = _Search(view, spec, pools, room)
-        best = search.best()
+    free_by_agent: FreeByAgent = {}
+    for spec in only or view.service.pods:
+        search = _LayoutSearch(view, spec, pools, free_by_agent)
+        best = search.best_layout()
         moves += best.moves
-        unmended += search.unmended(best)
-        room = best.room
+        unmended += search.violated_rules(best)
+        free_by_agent = best.free_by_agent
     return Proposal(tuple(moves), tuple(unmended))
 
 
-def _free_retired(view: View, pools: Sequence[AgentPool], reserved: Container[str]) -> None:
-    """Count the ports, CPUs and memory as free that replaced instances still hold, as on an agent
-    that has returned. The agent's next offer releases them, and a move asks for it."""
-    by_host = {pool.hostname: pool for pool in pools}
-    for held in (each.reservation for each in view.retired.values()):
-        if held.resource_id in reserved and (pool := by_host.get(held.hostname)):
-            free = pool.free(held.pre_reserved_role)
-            free.give_back(held.certain)
+def _hosts_in_maintenance(view: View) -> set[str]:
+    """Return the hosts that an operator has closed, or for which Mesos announces maintenance."""
+    hosts = {*view.upkeep.cordons, *view.evacuations}
+    for answer in view.upkeep.answers.values():
+        if not answer.window.over(view.at):
+            hosts.add(answer.hostname)
+    return hosts
+
+
+def _count_retired_as_free(
+    view: View, pools: Sequence[AgentPool], reserved: Container[str]
+) -> None:
+    """Add the ports, CPUs and memory of retired reservations to the free resources in `pools`.
+
+    A reservation is retired when its instance has left it. It can still hold those resources, for
+    example on an agent that has just returned. The agent's next offer releases them, and a move
+    requests that offer.
+    """
+    pool_by_host = {pool.hostname: pool for pool in pools}
+    for retired in view.retired.values():
+        reservation = retired.reservation
+        pool = pool_by_host.get(reservation.hostname)
+        if reservation.resource_id in reserved and pool:
+            free = pool.free(reservation.pre_reserved_role)
+            free.give_back(reservation.certain)
             pool.leave(free)
 
 
 @dataclass(frozen=True, slots=True)
 class _Layout:
-    """Where the instances are after these moves, and how far each rule is from being true."""
+    """The locations of a pod type's instances after some moves."""
 
-    places: Mapping[str, Place]
-    room: Room
+    locations: Mapping[str, Place]
+    """The agent of each instance, by instance name."""
+    free_by_agent: FreeByAgent
     distances: tuple[int, ...]
+    """The distance of each rule, in the order of the search's rules."""
     moves: tuple[Proposed, ...] = ()
+    """The moves that lead from the present layout to this layout."""
 
     @property
-    def rank(self) -> tuple[int, int]:
-        """The smaller, the better."""
+    def score(self) -> tuple[int, int]:
+        """Return the total distance, and the number of moves. A smaller score is better."""
         return sum(self.distances), len(self.moves)
 
 
-def _of_class(rails: Guardrails) -> list[Constraint]:
-    """Return the regions of the service's class as a rule of placement, if it has any."""
-    if rails.rules.regions is None:
+def _region_rules(guardrails: Guardrails) -> list[Constraint]:
+    """Return the regions that the cluster's policy allows as a placement rule, if it has any."""
+    if guardrails.rules.regions is None:
         return []
-    names = (re.sub(r"([^\w-])", r"\\\1", each) for each in rails.rules.regions)
-    return [Constraint("@region", Operator.LIKE, "|".join(names))]
+    escaped_names = (re.sub(r"([^\w-])", r"\\\1", name) for name in guardrails.rules.regions)
+    return [Constraint("@region", Operator.LIKE, "|".join(escaped_names))]
 
 
-class _Search:
-    """Finds the moves of one pod type. Each instance moves at most once."""
+class _LayoutSearch:
+    """Finds the moves for one pod type. Each instance moves at most once."""
 
-    def __init__(self, view: View, spec: PodSpec, pools: Sequence[AgentPool], room: Room) -> None:
-        self._view, self._spec = view, spec
-        rails = view.guardrails
-        self._region = rails.home(view.service.region or view.home_region)
+    def __init__(
+        self, view: View, spec: PodSpec, pools: Sequence[AgentPool], free_by_agent: FreeByAgent
+    ) -> None:
+        """`pools` has one entry for each open agent. `free_by_agent` is from earlier pod types."""
+        self._view = view
+        self._spec = spec
+        guardrails = view.guardrails
+        self._region = guardrails.home(view.service.region or view.home_region)
+        """The region in which instances are placed by default."""
         self._owner = Owner(
-            view.service, view.framework_id or "", view.settings.executor, guardrails=rails
+            view.service, view.framework_id or "", view.settings.executor, guardrails=guardrails
         )
-        self._free = {pool.agent_id: pool.free(spec.pre_reserved_role) for pool in pools}
-        self._pools = [
-            pool
-            for pool in pools
-            if not rails.region(pool.region)
-            if not (other_region(spec, pool, self._region) or too_far(view.replicas, spec, pool))
-        ]
-        self._far = {p.hostname: remoteness(view.replicas, spec, p) for p in self._pools}
-        usable = [p for p in self._pools if not first_refusal(spec.placement, p, Peers())]
-        self._rules = [Spread(rule, usable) for rule in (*spec.placement, *_of_class(rails))]
+        """The service's roles and labels, which the placement code needs."""
+        self._initial_free = {pool.agent_id: pool.free(spec.pre_reserved_role) for pool in pools}
+        """The free resources before any move, by agent id."""
+        self._pools = [pool for pool in pools if self._is_location_allowed(pool)]
+        """The agents to which instances might move."""
+        self._remoteness = {p.hostname: remoteness(view.replicas, spec, p) for p in self._pools}
+        """How far each agent is from the storage of replicated volumes, by hostname."""
+        usable = [pool for pool in self._pools if not first_refusal(spec.placement, pool, Peers())]
+        rules = (*spec.placement, *_region_rules(guardrails))
+        self._fits = [Spread(rule, usable) for rule in rules]
+        """Each rule, with the means to compute its distance."""
         pods = (view.pods.get(f"{spec.type}-{index}") for index in range(spec.count))
-        places = {pod.name: pod.reservation for pod in pods if pod and pod.reservation}
-        self._start = _Layout(places, room, self._distances(places))
-        self._waits = self._why_not_now(len(places))
-        stuck = ((name, self._why_it_stays(view.pods[name])) for name in places)
-        self._stuck = {name: why for name, why in stuck if why}
+        locations = {pod.name: pod.reservation for pod in pods if pod and pod.reservation}
+        self._present = _Layout(locations, free_by_agent, self._distances(locations))
+        """The layout before any move."""
+        self._why_postponed = self._why_no_search(placed_count=len(locations))
+        """Why no move of this pod type is proposed at present, or None."""
+        self._immovable: dict[str, str] = {}
+        """Why an instance cannot move, by instance name."""
+        for name in locations:
+            if why := self._why_immovable(view.pods[name]):
+                self._immovable[name] = why
         self._tries = 0
+        """The work done so far, to compare with MAX_TRIES."""
 
-    def best(self) -> _Layout:
-        """Take the best move again and again. Then look for a shorter or a better sequence."""
-        best = self._start
-        if self._waits:
-            return best
-        while any(best.distances):
-            after = min(self._successors(best), key=lambda each: each.rank, default=best)
-            if after.rank[0] >= best.rank[0]:
-                break
-            best = after
-        self._tries, level = 0, [self._start]
-        while level and best.rank > (0, len(level[0].moves) + 1):
-            following: dict[frozenset[tuple[str, str]], _Layout] = {}
-            for layout in level:
-                for after in self._successors(layout):
-                    best = min(best, after, key=lambda each: each.rank)
-                    following.setdefault(frozenset((m.pod, m.target) for m in after.moves), after)
-                if self._tries >= MOST_TRIES:
-                    return best
-            level = list(following.values())
-        return best
+    def _is_location_allowed(self, pool: AgentPool) -> bool:
+        """Return whether the agent is in an allowed region, and near enough to the storage."""
+        policy_breach = self._view.guardrails.region(pool.region)
+        if policy_breach or other_region(self._spec, pool, self._region):
+            return False
+        return not too_far(self._view.replicas, self._spec, pool)
 
-    def unmended(self, layout: _Layout) -> Iterator[Unmended]:
-        """Yield the rules that do not hold in the layout. SPREAD asks only for what is possible."""
-        for number, rule in enumerate(self._rules):
-            if layout.distances[number] and rule.rule.operator is not Operator.SPREAD:
-                reasons = [self._waits] if self._waits else self._hindrances(layout, number)
-                why = "; ".join(reasons[:NAMED]) or "no agent that is open would make it better"
-                state = rule.state(layout.places.values())
-                yield Unmended(self._spec.type, str(rule.rule), f"{state}: {why}")
-
-    def _why_not_now(self, placed: int) -> str:
+    def _why_no_search(self, placed_count: int) -> str | None:
+        """Return why the present layout is about to change, so that a proposal would be wrong."""
         for name, move in self._view.moves.items():
             if type_of(name) == self._spec.type and move.phase not in ENDED:
                 return f"{name} is moving, so ask again when that is over"
-        if placed < self._spec.count:
+        if placed_count < self._spec.count:
             return "not all instances have an agent yet, so ask again when they have"
-        return ""
+        return None
 
-    def _why_it_stays(self, pod: Pod) -> str:
+    def _why_immovable(self, pod: Pod) -> str | None:
         assert pod.reservation is not None
         if pod.reservation.agent_id in self._view.away:
-            return unreachable_words(pod)
+            return describe_unreachable_source(pod)
         return (
-            source_lost(pod) or why_not_copied(self._view, pod) or source_full(self._view.used, pod)
+            why_source_unreadable(pod)
+            or why_not_copyable(self._view, pod)
+            or why_source_disk_full(self._view.used, pod)
         )
 
-    def _distances(self, places: Mapping[str, Place]) -> tuple[int, ...]:
-        return tuple(rule.distance(places.values()) for rule in self._rules)
+    def _distances(self, locations: Mapping[str, Place]) -> tuple[int, ...]:
+        return tuple(fit.distance(locations.values()) for fit in self._fits)
 
-    def _choices(
-        self, layout: _Layout, names: Sequence[str]
-    ) -> Iterator[tuple[str, list[AgentPool]]]:
-        """Yield one instance of each kind of place with the agents of each kind, the best first."""
-        counts = [rule.counts(layout.places.values()) for rule in self._rules]
+    def best_layout(self) -> _Layout:
+        """Return the layout with the best score that the search finds."""
+        if self._why_postponed:
+            return self._present
+        return self._improve_breadth_first(self._greedy_layout())
 
-        def kind(at: Place) -> tuple[object, ...]:
-            return tuple(r.kind(at, n) for r, n in zip(self._rules, counts, strict=True))
+    def _greedy_layout(self) -> _Layout:
+        """Take the best single move again and again, as long as it lowers the total distance."""
+        layout = self._present
+        while any(layout.distances):
+            successor = min(self._successors(layout), key=lambda one: one.score, default=layout)
+            if sum(successor.distances) >= sum(layout.distances):
+                break
+            layout = successor
+        return layout
 
-        taken = [at.hostname for at in layout.places.values()]
-        targets: dict[tuple[object, ...], list[AgentPool]] = {}
-        ranks = {host: (far, taken.count(host), host) for host, far in self._far.items()}
-        for pool in sorted(self._pools, key=lambda each: ranks[each.hostname]):
-            targets.setdefault(kind(pool), []).append(pool)
-        sources = {kind(layout.places[n]): n for n in sorted(names, key=self._cost, reverse=True)}
-        for name in sorted(sources.values(), key=self._cost):
-            for pools in targets.values():
-                if others := [p for p in pools if p.hostname != layout.places[name].hostname]:
-                    yield name, others
+    def _improve_breadth_first(self, best: _Layout) -> _Layout:
+        """Try sequences of one move, then of two, and so on, for a better layout than `best`.
 
-    def _cost(self, name: str) -> tuple[float, bool, int]:
-        """Rather move a small volume, and no leader. The use would change while a person reads."""
-        pod = self._view.pods[name]
-        assert pod.reservation is not None
-        leads = any(role.leader == name for role in self._view.roles.values())
-        return sum(volume.size_mb for volume in pod.reservation.volumes), leads, -pod.index
-
-    def _movable(self, layout: _Layout) -> list[str]:
-        moved = {move.pod for move in layout.moves}
-        return [name for name in layout.places if name not in moved and name not in self._stuck]
+        This finds shorter sequences, and sequences in which one move only makes way for another.
+        """
+        self._tries = 0
+        level = [self._present]  # all of these layouts have equally many moves
+        while level:
+            best_possible_score = (0, len(level[0].moves) + 1)
+            if best.score <= best_possible_score:
+                break
+            # The same moves in another order give the same layout, so the key is their set.
+            next_level: dict[frozenset[tuple[str, str]], _Layout] = {}
+            for layout in level:
+                for successor in self._successors(layout):
+                    if successor.score < best.score:
+                        best = successor
+                    move_set = frozenset((move.pod, move.target) for move in successor.moves)
+                    next_level.setdefault(move_set, successor)
+                if self._tries >= MAX_TRIES:
+                    return best
+            level = list(next_level.values())
+        return best
 
     def _successors(self, layout: _Layout) -> Iterator[_Layout]:
-        for name, pools in self._choices(layout, self._movable(layout)):
-            self._tries += 1 + len(layout.places) // 10
-            peers = Peers(layout.places).without(name)
+        """Yield the layouts that one more move can reach, one for each candidate."""
+        for name, pools in self._candidates(layout, self._movable_names(layout)):
+            self._tries += 1 + len(layout.locations) // INSTANCES_PER_EXTRA_TRY
+            peers = Peers(layout.locations).without(name)
             if first_refusal(self._spec.placement, pools[0], peers):
-                continue
-            tried = (self._after(layout, name, pool, peers) for pool in pools)
-            if found := next((each for each in tried if isinstance(each, _Layout)), None):
-                yield found
+                continue  # the rules treat all of these agents alike
+            for pool in pools:
+                result = self._try_move(layout, name, pool, peers)
+                if isinstance(result, _Layout):
+                    yield result
+                    break
 
-    def _after(
+    def _movable_names(self, layout: _Layout) -> list[str]:
+        moved = {move.pod for move in layout.moves}
+        return [n for n in layout.locations if n not in moved and n not in self._immovable]
+
+    def _candidates(
+        self, layout: _Layout, names: Sequence[str]
+    ) -> Iterator[tuple[str, list[AgentPool]]]:
+        """Yield the moves worth trying, each as an instance and a group of equivalent agents.
+
+        Agents are equivalent if all rules treat them alike, such as the agents of one zone under a
+        rule for zones. That keeps the search small. Of the instances in `names` on equivalent
+        agents, only the cheapest is tried. Cheap instances and preferred agents come first.
+        """
+        counts = [fit.counts(layout.locations.values()) for fit in self._fits]
+
+        def group_of(agent: Place) -> tuple[object, ...]:
+            return tuple(fit.kind(agent, n) for fit, n in zip(self._fits, counts, strict=True))
+
+        # Prefer agents near the storage, and then agents with few instances.
+        used_hosts = [agent.hostname for agent in layout.locations.values()]
+        preference = {
+            host: (distance, used_hosts.count(host), host)
+            for host, distance in self._remoteness.items()
+        }
+        targets_by_group: dict[tuple[object, ...], list[AgentPool]] = {}
+        for pool in sorted(self._pools, key=lambda pool: preference[pool.hostname]):
+            targets_by_group.setdefault(group_of(pool), []).append(pool)
+        cheapest_by_group = {}
+        for name in sorted(names, key=self._move_cost, reverse=True):  # the last one stays
+            cheapest_by_group[group_of(layout.locations[name])] = name
+        for name in sorted(cheapest_by_group.values(), key=self._move_cost):
+            source_host = layout.locations[name].hostname
+            for pools in targets_by_group.values():
+                other_hosts = [pool for pool in pools if pool.hostname != source_host]
+                if other_hosts:
+                    yield name, other_hosts
+
+    def _move_cost(self, name: str) -> tuple[float, bool, int]:
+        """Return a sort key that prefers small volumes, then non-leaders, then high indexes.
+
+        The key uses the size of the volumes. Their measured use could change the proposal while
+        the operator reads it.
+        """
+        pod = self._view.pods[name]
+        assert pod.reservation is not None
+        is_leader = any(role.leader == name for role in self._view.roles.values())
+        return sum(volume.size_mb for volume in pod.reservation.volumes), is_leader, -pod.index
+
+    def _try_move(
         self, layout: _Layout, name: str, pool: AgentPool, peers: Peers
     ) -> _Layout | Refusal:
-        """Return the layout after that move, or why the core would not accept it."""
-        spec = target_spec(self._view, self._view.used, self._view.pods[name])
-        key = pool.agent_id, self._spec.pre_reserved_role
-        pool.leave(layout.room.get(key, self._free[pool.agent_id]).copy())
-        found = place(self._owner, spec, name, pool, peers, self._region, str)
-        if isinstance(found, Refusal):
-            return found
-        left = pool.free(spec.pre_reserved_role)
-        share = self._owner.executor
-        extra = None if spec.data_outlives_agent else borrowed(pool, found.reservation, share, True)
-        pool.leave(self._free[pool.agent_id])
-        if isinstance(extra, Refusal):
-            return extra
-        places = {**layout.places, name: pool}
-        distances = self._distances(places)
-        changes = zip(self._rules, layout.distances, distances, strict=True)
-        mends = tuple(str(rule.rule) for rule, before, after in changes if after < before)
-        move = Proposed(name, layout.places[name].hostname, pool.hostname, mends)
-        return _Layout(places, {**layout.room, key: left}, distances, (*layout.moves, move))
+        """Return the layout after moving the instance to the agent, or why the core would refuse.
 
-    def _hindrances(self, layout: _Layout, number: int) -> list[str]:
-        """Return why the moves are impossible that would bring one rule nearer."""
-        rule, found = self._rules[number], {}
-        for names in (self._movable(layout), list(self._stuck)):
-            for name, pools in self._choices(layout, names):
-                there = {**layout.places, name: pools[0]}
-                if rule.distance(there.values()) >= layout.distances[number]:
+        `peers` has the locations of the other instances.
+        """
+        spec = target_spec(self._view, self._view.used, self._view.pods[name])
+        free_key = pool.agent_id, self._spec.pre_reserved_role
+        # All layouts share the pool, so first give it the free resources of this layout.
+        pool.leave(layout.free_by_agent.get(free_key, self._initial_free[pool.agent_id]).copy())
+        make_empty_id = str  # the reservation is never made
+        placement = place(self._owner, spec, name, pool, peers, self._region, make_empty_id)
+        if isinstance(placement, Refusal):
+            return placement
+        free_after = pool.free(spec.pre_reserved_role)
+        # The task that receives the copy needs a port and memory, but only during the move.
+        for_receiver = None
+        if not spec.data_outlives_agent:
+            for_receiver = borrow_resources(
+                pool, placement.reservation, self._owner.executor, needs_port=True
+            )
+        pool.leave(self._initial_free[pool.agent_id])
+        if isinstance(for_receiver, Refusal):
+            return for_receiver
+        locations = {**layout.locations, name: pool}
+        distances = self._distances(locations)
+        changes = zip(self._fits, layout.distances, distances, strict=True)
+        improved_rules = tuple(str(fit.rule) for fit, before, after in changes if after < before)
+        move = Proposed(name, layout.locations[name].hostname, pool.hostname, improved_rules)
+        free_by_agent = {**layout.free_by_agent, free_key: free_after}
+        return _Layout(locations, free_by_agent, distances, (*layout.moves, move))
+
+    def violated_rules(self, layout: _Layout) -> Iterator[Unmended]:
+        """Yield the rules that do not hold in the layout. SPREAD is only a preference."""
+        for rule_index, fit in enumerate(self._fits):
+            if not layout.distances[rule_index] or fit.rule.operator is Operator.SPREAD:
+                continue
+            if self._why_postponed:
+                reasons = [self._why_postponed]
+            else:
+                reasons = self._obstacles_to_improving(layout, rule_index)
+            why = "; ".join(reasons[:MAX_NAMED]) or "no agent that is open would make it better"
+            distribution = fit.state(layout.locations.values())
+            yield Unmended(self._spec.type, str(fit.rule), f"{distribution}: {why}")
+
+    def _obstacles_to_improving(self, layout: _Layout, rule_index: int) -> list[str]:
+        """Return why the moves that would lower the distance of one rule are not proposed."""
+        fit = self._fits[rule_index]
+        reasons: dict[str, str] = {}  # one for each immovable instance, and one for each host
+        for names in (self._movable_names(layout), list(self._immovable)):
+            for name, pools in self._candidates(layout, names):
+                locations = {**layout.locations, name: pools[0]}
+                if fit.distance(locations.values()) >= layout.distances[rule_index]:
                     continue
-                if name in self._stuck:
-                    found[name] = f"{name} cannot move: {self._stuck[name]}"
+                if name in self._immovable:
+                    reasons[name] = f"{name} cannot move: {self._immovable[name]}"
                     continue
-                for pool in pools[:NAMED]:
-                    said = self._after(layout, name, pool, Peers(layout.places).without(name))
-                    why = said if isinstance(said, Refusal) else "another rule would suffer"
-                    found.setdefault(pool.hostname, f"{name} does not fit {pool.hostname} ({why})")
-        return list(found.values())
+                for pool in pools[:MAX_NAMED]:
+                    peers = Peers(layout.locations).without(name)
+                    result = self._try_move(layout, name, pool, peers)
+                    why = result if isinstance(result, Refusal) else "another rule would suffer"
+                    host = pool.hostname
+                    reasons.setdefault(host, f"{name} does not fit {host} ({why})")
+        return list(reasons.values())

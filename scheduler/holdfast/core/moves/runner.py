@@ -1,30 +1,51 @@
-"""Takes each move through its phases: all that needs no offer."""
+"""Takes each move of an instance through its phases.
 
-from collections.abc import Callable, Container
+A move takes an instance from its *source* reservation to a *target* reservation, with its data:
+
+| phase | what happens |
+| --- | --- |
+| WAITING | `MoveOffers` looks for an agent, and reserves the target |
+| COPYING | a sender task copies the volumes to a receiver task while the instance runs |
+| STOPPED | the instance is down for the last pass. This *pause* is limited by `--max-pause` |
+| SWITCHED | the copy is *proven* by equal checksums. The instance has the target, and starts there
+|
+
+One try with a sender and a receiver is a *session*. Before the switch, a failure leaves the
+instance on its source with all its data. Two kinds of moves involve replicated (Ceph) volumes:
+`Reattach` takes them to another agent without a copy, and a *conversion* copies from or into such
+volumes.
+
+The core calls `MoveRunner.step` in each of its steps. `pod` is the record of the moving instance,
+and `subscribed_at` is the time of the present subscription. A method that returns `MoveWait | None`
+returns what the move waits for, or None if there is no wait to show to the operator.
+"""
+
+from collections.abc import Callable, Container, Mapping
 from dataclasses import replace
 
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.instances.activity import activities, cancelled_by
+from holdfast.core.instances.activity import cancelled_by
 from holdfast.core.instances.activity_table import NEW_DATA, Activity
-from holdfast.core.instances.availability import is_down, is_recent
+from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.encryption import is_left_plain
 from holdfast.core.instances.replace import kept_up_to_then, what_is_kept
 from holdfast.core.moves import conversion
 from holdfast.core.moves import switch as switching
+from holdfast.core.moves.cleanup import MoveCleanup
+from holdfast.core.moves.failures import MoveFailureHandler, describe_relocation
 from holdfast.core.moves.obstacles import (
-    busy,
-    lacks_key,
-    source_full,
-    source_lost,
-    unreachable_words,
-    why_not_copied,
+    describe_unreachable_source,
+    why_key_missing,
+    why_not_copyable,
+    why_source_disk_full,
+    why_source_unreadable,
+    why_stop_must_wait,
 )
 from holdfast.core.moves.offers import MoveOffers
 from holdfast.core.moves.reattach import Reattach
-from holdfast.core.moves.sessions import Failure, failure_of, not_from_the_future
-from holdfast.core.moves.stop import stop_for
-from holdfast.core.moves.target import outgrown, unusable
-from holdfast.core.offers.cannot_encrypt import leave_out
+from holdfast.core.moves.sessions import MoveFailure, move_without_future_times, session_failure
+from holdfast.core.moves.stop import stop_for_move
+from holdfast.core.moves.target import has_outgrown_target, why_target_unusable
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.outbox import Outbox
 from holdfast.core.plans.actions import Stop
@@ -32,50 +53,44 @@ from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.records.causes import MOVING
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.move_doubt import why_held
-from holdfast.core.records.moves import BEFORE_SWITCH, ENDED, Move, MovePhase, MoveWait
+from holdfast.core.records.moves import BEFORE_SWITCH, Move, MovePhase, MoveWait
 from holdfast.core.records.pods import Pod
 from holdfast.core.tasks.progress import Reports
-from holdfast.core.tasks.tracker import STAGING_SECONDS, TaskTracker
+from holdfast.core.tasks.tracker import TaskTracker
 from holdfast.core.volumes.in_the_way import how_to_make_room
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
 from holdfast_executor.contract import transfer
-from holdfast_executor.contract.causes import CANNOT_ENCRYPT
-
-MAX_FAILURES = 5
-RETRY_SECONDS = 2.0
-"""A move fails with so many sessions. The pause between two begins with that, and doubles."""
-
-MAX_TARGETS = 3
-"""So many agents are tried, if the operator has named none."""
 
 PLACE_SECONDS = 30.0
-OFFER_SECONDS = 300.0
-"""How long a move waits for an agent that fits, and for an offer of its source or its target."""
+"""How long a move waits for an agent that fits."""
 
-FRESH_SECONDS = 15.0
-"""An older report of the sender is no reason to stop the instance."""
+OFFER_SECONDS = 300.0
+"""How long a move waits for an offer of its source or its target."""
+
+FRESH_REPORT_SECONDS = 15.0
+"""The instance is stopped only if the sender's last progress report is at most this old."""
 
 TOO_LONG_SECONDS = 30.0
-"""For so long the expected pause may be over the limit: the load may drop."""
+"""How long the expected pause may exceed `--max-pause` before the move fails. The load may drop."""
 
 SETTLE_SECONDS = 10.0
-"""After a subscription, the proof of a move may still be on its way for so long."""
+"""A pause does not time out this soon after a subscription: the proof may be on its way."""
 
 TARGET_SECONDS = 30.0
-"""After a subscription, a proven move waits so long for a sign that its target still exists."""
+"""After a subscription, a proven move waits this long for an offer of the target's agent."""
 
-KEPT_SECONDS = 3600.0
-"""How long a move is shown that is done or cancelled. A failed one stays until its cancel."""
+MAX_LISTED_REFUSALS = 5
+"""How many agents the message of a failed move lists, with the reason why each does not fit."""
 
 
 class MoveRunner:
-    """Drives the moves of one ledger. `waits` says by instance what each waits for."""
+    """Drives the moves of one service. It does all their work that needs no offer."""
 
     def __init__(
         self,
         ledger: Ledger,
-        out: Outbox,
+        outbox: Outbox,
         new_id: Callable[[], str],
         *,
         gate: Gate,
@@ -86,397 +101,378 @@ class MoveRunner:
         offers: MoveOffers,
         sweep: Callable[[float], None],
     ) -> None:
-        """`sweep` looks for what is left behind."""
-        self._ledger, self._out, self._new_id = ledger, out, new_id
-        self._gate, self._stopper, self._tasks = gate, stopper, tasks
-        self._reports, self._unreachable, self._offers = reports, unreachable, offers
-        self._sweep = sweep
-        self._reattach = Reattach(
-            ledger, out, new_id, gate=gate, stopper=stopper, unreachable=unreachable, offers=offers
-        )
-        self._too_long: dict[str, float] = {}
-        """By session, since when its pause would be too long."""
-        self._asked: dict[str, float] = {}
-        self._told: dict[str, str] = {}
+        self._ledger = ledger
+        """The service's records in memory."""
+        self._outbox = outbox
+        """Collects the log lines of the step."""
+        self._new_id = new_id
+        self._gate = gate
+        """Decides whether an instance may be stopped on purpose."""
+        self._stopper = stopper
+        self._reports = reports
+        """Has the latest progress report of each sender and receiver."""
+        self._unreachable = unreachable
+        self._offers = offers
+        self._request_all_offers = sweep
+        """Asks for the offers of all agents, with which unused reservations are released."""
+        self._too_long_since: dict[str, float] = {}
+        """Since when the expected pause has exceeded `--max-pause`, by session id."""
         self.waits: dict[str, MoveWait] = {}
+        """What each move waits for after the last step, by instance name."""
+        self._failures = MoveFailureHandler(ledger, outbox)
+        self._reattach = Reattach(
+            ledger,
+            outbox,
+            new_id,
+            gate=gate,
+            stopper=stopper,
+            unreachable=unreachable,
+            offers=offers,
+        )
+        self._cleanup = MoveCleanup(
+            ledger,
+            outbox,
+            new_id,
+            gate=gate,
+            tasks=tasks,
+            reports=reports,
+            failures=self._failures,
+            request_all_offers=sweep,
+            on_session_removed=lambda session_id: self._too_long_since.pop(session_id, None),
+        )
 
-    def step(self, subscribed: float | None, now: float) -> None:
-        """Take every move as far as it gets. `subscribed` is None without a master."""
+    def step(self, subscribed_at: float | None, now: float) -> None:
+        """Advance each move, the oldest first. `subscribed_at` is None without a subscription."""
         ledger = self._ledger
-        waited, self.waits = self.waits, {}
-        self._offers.begin_step(subscribed)
+        previous_waits = self.waits
+        self.waits = {}
+        self._offers.begin_step(subscribed_at)
         if not ledger.moves:
             return
-        turns = {type_of(m.pod) for m in ledger.moves.values() if m.copies}
-        for name in sorted(ledger.moves, key=lambda each: (ledger.moves[each].ordered, each)):
-            move = not_from_the_future(ledger.moves[name], now)
+        moving_types = {type_of(move.pod) for move in ledger.moves.values() if move.copies}
+        for name in sorted(ledger.moves, key=lambda name: (ledger.moves[name].ordered, name)):
+            move = move_without_future_times(ledger.moves[name], now)
             if move is not ledger.moves[name]:
                 ledger.put_move(move)
-            if move.phase in BEFORE_SWITCH and (why := self._overtaken(move)):
-                self._end(move, MovePhase.CANCELLED, why, now)
-            elif move.phase in BEFORE_SWITCH and subscribed is not None:
-                wait = self._advance(move, turns, subscribed, now)
-                if wait is not None:
-                    last = waited.get(name)
-                    since = last.since if last and last.blocked == wait.blocked else now
-                    self.waits[name] = replace(wait, since=since)
-            self._wind_down(name, now)
-            self._keep_doubt(ledger.moves[name])
-            self._finish(ledger.moves[name], now)
+            if move.phase in BEFORE_SWITCH:
+                if why := self._why_obsolete(move):
+                    self._failures.cancel(move, why, now)
+                elif subscribed_at is not None:
+                    wait = self._advance(move, moving_types, subscribed_at, now)
+                    if wait is not None:
+                        self.waits[name] = _with_start_time(wait, previous_waits.get(name), now)
+            self._cleanup.clean_up(name, now)
 
-    # -- before the switch ----------------------------------------------------------------------
+    def _why_obsolete(self, move: Move) -> str | None:
+        """Return which other change has made the move pointless, or None if none has."""
+        ledger = self._ledger
+        pod = ledger.pods.get(move.pod)
+        if ledger.uninstalling is not None:
+            return "the service is being uninstalled"
+        # Operations that give the instance new data, such as a restore, are skipped here: the move
+        # may be waiting for one. They cancel the move only by taking its source away.
+        if why := cancelled_by(ledger, Activity.MOVE, move.pod, but=NEW_DATA):
+            return why
+        if pod is None or pod.reservation is None or pod.reservation.resource_id != move.source:
+            return describe_relocation(pod)
+        return conversion.why_obsolete(ledger, move, pod)
 
     def _advance(
-        self, move: Move, turns: set[str], subscribed: float, now: float
+        self, move: Move, moving_types: set[str], subscribed_at: float, now: float
     ) -> MoveWait | None:
-        """Make the next step of the move, and return what it waits for then."""
+        """Take the next action of a move that has not switched."""
         pod = self._ledger.pods[move.pod]
         if move.copies and switching.is_proven(move, pod):
-            return self._switch(move, pod, subscribed, now)
-        if why := self._source_fault(pod) or conversion.why_lost(self._ledger, move):
-            self._end(move, MovePhase.FAILED, why, now)
+            return self._switch_if_target_usable(move, pod, subscribed_at, now)
+        why_failed = self._why_source_lost(pod) or conversion.why_images_lost(self._ledger, move)
+        if why_failed:
+            self._failures.fail(move, why_failed, now)
             return None
         if move.phase is MovePhase.WAITING:
-            return self._wait_for_target(move, pod, turns, now)
+            return self._wait_for_target(move, pod, moving_types, now)
         if move.reattaches(pod):
-            return self._advance_without_copy(move, pod, subscribed, now)
+            return self._advance_without_copy(move, pod, subscribed_at, now)
+        return self._advance_with_copy(move, pod, subscribed_at, now)
+
+    def _advance_with_copy(
+        self, move: Move, pod: Pod, subscribed_at: float, now: float
+    ) -> MoveWait | None:
+        """Check the target and the session of a move in COPYING or STOPPED, and then continue."""
         assert move.target is not None
         assert pod.reservation is not None
-        if why := unusable(self._ledger, pod, move.target, self._away()):
-            self._fail(move, Failure(why, of_target=True, final=True), now)
-        elif outgrown(pod.reservation, move.target, bool(move.storage)):
-            self._look_anew(move, "its volumes have grown, so the copy begins anew", now)
+        failures = self._failures
+        if why := why_target_unusable(self._ledger, pod, move.target, self._unavailable_agents()):
+            failures.on_failure(move, MoveFailure(why, blames_target=True, is_permanent=True), now)
+        elif has_outgrown_target(pod.reservation, move.target, is_conversion=bool(move.storage)):
+            failures.start_over(move, "its volumes have grown, so the copy begins anew", now)
         elif is_left_plain(self._ledger.service.pod(pod.type), move.target):
-            self._look_anew(move, "svc.yml now asks for encryption, so the copy begins anew", now)
+            why = "svc.yml now asks for encryption, so the copy begins anew"
+            failures.start_over(move, why, now)
         elif move.session is None or move.session.over:
             return self._wait_for_session(move, now)
-        elif failure := failure_of(move, subscribed, now):
-            self._fail(move, failure, now)
+        elif failure := session_failure(move, subscribed_at, now):
+            failures.on_failure(move, failure, now)
         elif move.phase is MovePhase.STOPPED:
-            self._keep_down(move, pod, subscribed, now)
+            self._keep_stopped(move, pod, subscribed_at, now)
         else:
             return self._copy(move, pod, now)
         return None
 
     def _advance_without_copy(
-        self, move: Move, pod: Pod, subscribed: float, now: float
+        self, move: Move, pod: Pod, subscribed_at: float, now: float
     ) -> MoveWait | None:
-        found = self._reattach.advance(move, pod, self._away(), _pause_ends(move, subscribed), now)
-        if isinstance(found, Failure):
-            self._fail(move, found, now)
+        """Advance a move that only attaches its replicated volumes on another agent."""
+        deadline = _pause_deadline(move, subscribed_at)
+        result = self._reattach.advance(move, pod, self._unavailable_agents(), deadline, now)
+        if isinstance(result, MoveFailure):
+            self._failures.on_failure(move, result, now)
             return None
         if self._ledger.moves[move.pod].phase is MovePhase.SWITCHED:
-            self._sweep(now)
-        return found
+            self._request_all_offers(now)
+        return result
 
-    def _overtaken(self, move: Move) -> str:
-        """Return which other order has made the move pointless; "" if none has."""
-        ledger = self._ledger
-        pod = ledger.pods.get(move.pod)
-        if ledger.uninstalling is not None:
-            return "the service is being uninstalled"
-        # A move may also be waiting for new data. It came first only if its source is gone.
-        if why := cancelled_by(ledger, Activity.MOVE, move.pod, but=NEW_DATA):
-            return why
-        if pod is None or pod.reservation is None or pod.reservation.resource_id != move.source:
-            return _left_otherwise(pod)
-        return conversion.why_unwanted(ledger, move, pod)
-
-    def _source_fault(self, pod: Pod) -> str:
+    def _why_source_lost(self, pod: Pod) -> str | None:
+        """Return why the instance's data cannot be read on its source, or None if it can."""
         assert pod.reservation is not None
-        if pod.reservation.agent_id in self._lost():
-            return unreachable_words(pod)
-        return source_lost(pod)
+        if pod.reservation.agent_id in self._lost_agents():
+            return describe_unreachable_source(pod)
+        return why_source_unreadable(pod)
 
-    def _lost(self) -> set[str]:
-        """Return the unreachable agents, but not those that a new master is still waiting for."""
+    def _lost_agents(self) -> set[str]:
+        """Return the ids of unreachable agents, except those that a new master still waits for."""
         return set(self._unreachable.away) - self._unreachable.silent
 
-    def _away(self) -> Container[str]:
-        return {*self._lost(), *self._gate.deactivated, *self._gate.down.serviced}
+    def _unavailable_agents(self) -> Container[str]:
+        """Return the ids of the agents that are lost, deactivated or down for maintenance."""
+        return {*self._lost_agents(), *self._gate.deactivated, *self._gate.down.serviced}
+
+    # -- WAITING --------------------------------------------------------------------------------
 
     def _wait_for_target(
-        self, move: Move, pod: Pod, turns: set[str], now: float
+        self, move: Move, pod: Pod, moving_types: set[str], now: float
     ) -> MoveWait | None:
-        """Instances of one type are copied one after the other: each changes where others fit."""
-        if why := why_held(self._ledger, move.pod):
+        """Request offers for a target, as soon as nothing else holds up the move.
+
+        Instances of one pod type move one at a time, because each move changes where the others
+        fit. `moving_types` has the types that are taken, and this method adds to it.
+        """
+        ledger = self._ledger
+        # With restored records, the target of an earlier move may have the newest data.
+        if why := why_held(ledger, move.pod):
             return MoveWait(why, blocked=True)
         if move.target is not None or move.session is not None:
-            last = (
+            cleanup = (
                 "target is being released" if move.reattaches(pod) else "half copy is being removed"
             )
-            return MoveWait(f"the last {last}")
-        if (
-            why := why_not_copied(self._ledger, pod)
-            or source_full(self._ledger.observed.used, pod)
-            or lacks_key(self._ledger, pod)
-        ):
-            return MoveWait(why, blocked=True)
-        if pod.type in turns:
+            return MoveWait(f"the last {cleanup}")
+        why_blocked = (
+            why_not_copyable(ledger, pod)
+            or why_source_disk_full(ledger.observed.used, pod)
+            or why_key_missing(ledger, pod)
+        )
+        if why_blocked:
+            return MoveWait(why_blocked, blocked=True)
+        if pod.type in moving_types:
             return MoveWait(f"another instance of {pod.type} moves first")
-        if why := conversion.prepare(self._ledger, move, pod, self._new_id, now):
-            return MoveWait(why, blocked=conversion.is_held_up(self._ledger, move))
-        waited, refusals = self._offers.want(move, now)
-        if waited < PLACE_SECONDS:
-            turns.add(pod.type)
+        if why_not_ready := conversion.prepare_images(ledger, move, pod, self._new_id, now):
+            return MoveWait(why_not_ready, blocked=conversion.is_wait_blocked(ledger, move))
+        waited_seconds, refusals = self._offers.request_offer(move, now)
+        if waited_seconds < PLACE_SECONDS:
+            moving_types.add(pod.type)
             return MoveWait("it waits for an agent that fits", refusals)
-        text = f"{move.to} does not fit" if move.to else "no other agent fits"
-        if move.to and move.to not in refusals:
-            text = f"no agent with the name {move.to} has made an offer"
+        return self._on_no_agent_fits(move, refusals, now)
+
+    def _on_no_agent_fits(
+        self, move: Move, refusals: Mapping[str, str], now: float
+    ) -> MoveWait | None:
+        """Fail a move that has found no target in time. `refusals` has the reasons by hostname.
+
+        A move that empties a host keeps waiting, because a new machine may be on its way. The other
+        instances of its type do not wait for that move.
+        """
         ledger = self._ledger
-        room = how_to_make_room(ledger.retired.values(), ledger.intents, refusals, may_return=False)
-        if move.evacuates:  # a new machine may be on its way; the others need not wait for it
-            return MoveWait(f"{text}: {room}" if room else text, refusals, blocked=True)
-        reasons = [f"{host}: {why}" for host, why in list(refusals.items())[:5]]
-        text = f"{text} ({'; '.join(reasons)})" if reasons else text
-        text = f"{text}: {room}" if room else text
-        self._end(move, MovePhase.FAILED, ". ".join(filter(None, (move.message, text))), now)
+        if not move.to:
+            text = "no other agent fits"
+        elif move.to in refusals:
+            text = f"{move.to} does not fit"
+        else:
+            text = f"no agent with the name {move.to} has made an offer"
+        # Volumes that instances have left earlier may take up the space.
+        advice = how_to_make_room(
+            ledger.retired.values(), ledger.intents, refusals, may_return=False
+        )
+        if move.evacuates:
+            return MoveWait(f"{text}: {advice}" if advice else text, refusals, blocked=True)
+        reasons = [f"{host}: {why}" for host, why in list(refusals.items())[:MAX_LISTED_REFUSALS]]
+        if reasons:
+            text = f"{text} ({'; '.join(reasons)})"
+        if advice:
+            text = f"{text}: {advice}"
+        if move.message:  # the reason why the previous target was abandoned
+            text = f"{move.message}. {text}"
+        self._failures.fail(move, text, now)
         return None
 
+    # -- COPYING --------------------------------------------------------------------------------
+
     def _wait_for_session(self, move: Move, now: float) -> MoveWait | None:
+        """Request an offer for a new receiver, once the last session and the delay have ended."""
         if move.session is not None or now < move.not_before:
             return MoveWait("the copy is interrupted, and goes on in a moment")
-        waited, refusals = self._offers.want(move, now)
-        if waited < OFFER_SECONDS:
+        waited_seconds, refusals = self._offers.request_offer(move, now)
+        if waited_seconds < OFFER_SECONDS:
             return MoveWait(f"it waits for an offer of {move.target_host}", refusals)
         why = refusals.get(move.target_host, "it makes no offer")
         text = f"the copy cannot go on at {move.target_host}: {why}"
-        self._fail(move, Failure(text, of_target=True, final=True), now)
+        failure = MoveFailure(text, blames_target=True, is_permanent=True)
+        self._failures.on_failure(move, failure, now)
         return None
 
     def _copy(self, move: Move, pod: Pod, now: float) -> MoveWait | None:
-        """Have the sender launched, and stop the instance once the pause will be short."""
-        assert move.session is not None
-        session, sender = move.session, move.session.sender
+        """Follow a running session, and stop the instance once the pause will be short enough."""
+        ledger = self._ledger
+        session = move.session
+        assert session is not None
+        sender = session.sender
         if sender is None:
             return self._wait_for_sender(move, pod, now)
-        sealed = not pod.has_live_tasks or session.executor != pod.executor_id
-        if sealed or sender.state is TaskState.FINISHED:
-            # The sender keeps the executor, and so the volumes, from whatever starts next.
-            self._ledger.put_move(move.without_session())
+        instance_has_ended = not pod.has_live_tasks or session.executor != pod.executor_id
+        if instance_has_ended or sender.state is TaskState.FINISHED:
+            # The sender keeps the old executor alive. That executor holds the volumes, so the
+            # instance cannot restart until the session ends.
+            ledger.put_move(move.without_session())
             return MoveWait("the instance restarts, and the copy goes on after that")
         report = self._reports.latest.get(sender.id)
-        pause = report.progress.pause if report else None
-        if report is None or pause is None or report.progress.stage != transfer.READY:
+        if report is None or report.progress.stage != transfer.READY:
             return None
-        if now - report.at > FRESH_SECONDS:
+        last_pass_seconds = report.progress.pause  # the sender's estimate
+        if last_pass_seconds is None:
+            return None
+        if now - report.at > FRESH_REPORT_SECONDS:
             return MoveWait(f"agent {move.source_host} does not report how far the copy is")
-        pause += self._ledger.shutdown_delay(pod.type)
-        if pause > move.max_pause:
-            return self._pause_too_long(move, pause, now)
-        self._too_long.pop(session.id, None)
-        why = why_not_copied(self._ledger, pod) or busy(self._ledger, pod)
-        why = why or lacks_key(self._ledger, pod, move)
-        if why := why or conversion.waits_for(self._ledger, move, pod):
-            return MoveWait(why)
-        return stop_for(move, self._ledger, self._gate, self._stopper, now)
+        expected_pause = last_pass_seconds + ledger.shutdown_delay(pod.type)
+        if expected_pause > move.max_pause:
+            return self._on_pause_too_long(move, expected_pause, now)
+        self._too_long_since.pop(session.id, None)
+        why_not_now = (
+            why_not_copyable(ledger, pod)
+            or why_stop_must_wait(ledger, pod)
+            or why_key_missing(ledger, pod, move)
+            or conversion.why_not_attachable(ledger, move, pod)
+        )
+        if why_not_now:
+            return MoveWait(why_not_now)
+        return stop_for_move(move, ledger, self._gate, self._stopper, now)
 
     def _wait_for_sender(self, move: Move, pod: Pod, now: float) -> MoveWait | None:
+        """Request an offer for the sender once the receiver runs. Fail if none fits in time."""
         assert move.session is not None
         if move.session.receiver.state is not TaskState.RUNNING:
             return MoveWait(f"the receiver starts on {move.target_host}")
-        waited, refusals = self._offers.want(move, now)
-        why = why_not_copied(self._ledger, pod) or source_full(self._ledger.observed.used, pod)
-        why = why or refusals.get(move.source_host, "")
-        if waited < OFFER_SECONDS:
+        waited_seconds, refusals = self._offers.request_offer(move, now)
+        why = (
+            why_not_copyable(self._ledger, pod)
+            or why_source_disk_full(self._ledger.observed.used, pod)
+            or refusals.get(move.source_host)
+        )
+        if waited_seconds < OFFER_SECONDS:
             return MoveWait(why or f"it waits for an offer of {move.source_host}")
         text = f"the copy cannot start on {move.source_host}: {why or 'the agent makes no offer'}"
-        self._end(move, MovePhase.FAILED, text, now)
+        self._failures.fail(move, text, now)
         return None
 
-    def _pause_too_long(self, move: Move, pause: float, now: float) -> MoveWait | None:
+    def _on_pause_too_long(self, move: Move, pause_seconds: float, now: float) -> MoveWait | None:
+        """Wait a while for a shorter estimate of the pause, and then fail the move."""
         assert move.session is not None
-        faster = " raise --bandwidth," if move.limit else ""
+        raise_limit = " raise --bandwidth," if move.limit else ""
         text = (
-            f"the pause would be about {pause:.0f} s, and --max-pause allows {move.max_pause:g} s."
-            f" Allow more,{faster} or move it when fewer files change"
+            f"the pause would be about {pause_seconds:.0f} s, and --max-pause allows"
+            f" {move.max_pause:g} s. Allow more,{raise_limit} or move it when fewer files change"
         )
-        if now - self._too_long.setdefault(move.session.id, now) < TOO_LONG_SECONDS:
+        too_long_since = self._too_long_since.setdefault(move.session.id, now)
+        if now - too_long_since < TOO_LONG_SECONDS:
             return MoveWait(text)
-        self._end(move, MovePhase.FAILED, text, now)
+        self._failures.fail(move, text, now)
         return None
 
-    def _keep_down(self, move: Move, pod: Pod, subscribed: float, now: float) -> None:
-        """Wait for the proof, but no longer than the instance may be down."""
+    # -- STOPPED --------------------------------------------------------------------------------
+
+    def _keep_stopped(self, move: Move, pod: Pod, subscribed_at: float, now: float) -> None:
+        """Keep the instance down until the proof arrives, but not beyond `--max-pause`.
+
+        Then the move fails, unless the instance was down before the move (`move.offline`). In that
+        case the copy is interrupted for a restart, if the instance should run and may run there.
+        """
         assert pod.reservation is not None
         self._stopper.stop(pod, Stop(tuple(task.name for task in pod.tasks), MOVING))
-        if now < _pause_ends(move, subscribed):
+        if now < _pause_deadline(move, subscribed_at):
             return
         if not move.offline:
             text = (
                 f"the pause has lasted {move.max_pause:g} s, which is all that --max-pause allows"
             )
-            text += ". The server had not stopped by then" if pod.has_live_tasks else ""
-            self._end(move, MovePhase.FAILED, text, now)
-        elif is_down(self._ledger, pod) and pod.reservation.hostname not in self._ledger.cordons:
-            self._out.log(f"{move.pod} may try to start; its move goes on after that")
+            if pod.has_live_tasks:
+                text += ". The server had not stopped by then"
+            self._failures.fail(move, text, now)
+            return
+        is_host_in_maintenance = pod.reservation.hostname in self._ledger.cordons
+        if is_down(self._ledger, pod) and not is_host_in_maintenance:
+            self._outbox.log(f"{move.pod} may try to start; its move goes on after that")
             self._ledger.put_move(move.entering(MovePhase.COPYING, now).without_session())
 
-    def _switch(self, move: Move, pod: Pod, subscribed: float, now: float) -> MoveWait | None:
-        """A proof may be older than the subscription, and Mesos does not repeat an agent's loss."""
+    def _switch_if_target_usable(
+        self, move: Move, pod: Pod, subscribed_at: float, now: float
+    ) -> MoveWait | None:
+        """Check the target of a proven copy for the last time. Then switch, wait or fail."""
         assert move.target is not None
         assert pod.reservation is not None
-        grown = outgrown(pod.reservation, move.target, bool(move.storage))
-        why = "its volumes have changed" if grown else conversion.why_lost(self._ledger, move)
-        if away := conversion.waits_for(self._ledger, move, pod):
-            if not why and now < _pause_ends(move, subscribed):
-                return MoveWait(away)
-            why = why or away
-        if why := why or unusable(self._ledger, pod, move.target, self._away()):
-            self._end(move, MovePhase.FAILED, why, now)
+        ledger = self._ledger
+        deadline = _pause_deadline(move, subscribed_at)
+        if has_outgrown_target(pod.reservation, move.target, is_conversion=bool(move.storage)):
+            why_copy_useless: str | None = "its volumes have changed"
+        else:
+            why_copy_useless = conversion.why_images_lost(ledger, move)
+        why_not_attachable = conversion.why_not_attachable(ledger, move, pod)
+        if why_not_attachable and not why_copy_useless and now < deadline:
+            return MoveWait(why_not_attachable)
+        why_failed = (
+            why_copy_useless
+            or why_not_attachable
+            or why_target_unusable(ledger, pod, move.target, self._unavailable_agents())
+        )
+        if why_failed:
+            self._failures.fail(move, why_failed, now)
             return None
-        target = move.target.agent_id
-        if move.since <= subscribed and not self._unreachable.has_offered(target, subscribed):
-            if now < min(subscribed + TARGET_SECONDS, _pause_ends(move, subscribed)):
+        # The proof may be older than the subscription. The target's agent may have been lost in
+        # between, and Mesos does not repeat that message. An offer shows that the agent exists.
+        proof_may_be_old = move.since <= subscribed_at
+        agent_id = move.target.agent_id
+        if proof_may_be_old and not self._unreachable.has_offered(agent_id, subscribed_at):
+            if now < min(subscribed_at + TARGET_SECONDS, deadline):
                 return MoveWait(f"it waits for an offer of {move.target_host}")
             text = f"agent {move.target_host} makes no offer, and may be lost"
-            self._end(move, MovePhase.FAILED, text, now)
+            self._failures.fail(move, text, now)
             return None
-        left = switching.switch(self._ledger, move, self._new_id, now)
-        text = f"{move.pod} has moved to {move.target_host}: the copy is proven equal"
-        kept = what_is_kept(self._ledger, left.former, left.reason) or kept_up_to_then(left.former)
-        self._out.log(f"{text}. {kept}" if kept else text)
-        self._sweep(now)
+        self._switch(move, now)
         return None
 
-    # -- failures -------------------------------------------------------------------------------
-
-    def _fail(self, move: Move, failure: Failure, now: float) -> None:
-        """Try again, try another agent, or give up. An instance is paused only once."""
-        if failure.code == CANNOT_ENCRYPT and move.target is not None:
-            pod_type = type_of(move.pod)
-            leave_out(self._ledger, move.target.agent_id, pod_type, failure.text, now)
-        elsewhere = failure.of_target and not move.to and len(move.avoid) + 1 < MAX_TARGETS
-        if move.phase is MovePhase.STOPPED and not move.offline:
-            self._end(move, MovePhase.FAILED, failure.text, now)
-        elif failure.final and elsewhere:
-            avoiding = replace(move, avoid=(*move.avoid, move.target_host))
-            self._look_anew(avoiding, failure.text, now)
-        elif failure.final or move.failures + 1 >= MAX_FAILURES:
-            self._end(move, MovePhase.FAILED, failure.text, now)
-        else:
-            self._out.log(f"the copy of {move.pod} is interrupted, and goes on: {failure.text}")
-            again = replace(
-                move.entering(MovePhase.COPYING, now).without_session(),
-                failures=move.failures + 1,
-                not_before=now + RETRY_SECONDS * 2**move.failures,
-                message=failure.text,
-            )
-            self._ledger.put_move(again)
-
-    def _look_anew(self, move: Move, why: str, now: float) -> None:
-        self._out.log(f"the move of {move.pod} needs another target: {why}")
-        waiting = move.entering(MovePhase.WAITING, now).without_session()
-        self._ledger.put_move(replace(waiting, target_host="", failures=0, message=why, images=()))
-
-    def _end(self, move: Move, phase: MovePhase, why: str, now: float) -> None:
-        self._ledger.put_move(replace(move.entering(phase, now).without_session(), message=why))
-        if phase is MovePhase.FAILED:
-            data = "" if move.reattaches(self._ledger.pods[move.pod]) else " with all its data"
-            stays = f"It stays on {move.source_host}{data}"
-            self._out.log(f"the move of {move.pod} has failed: {why}. {stays}", warning=True)
-        else:
-            self._out.log(f"the move of {move.pod} is cancelled: {why}")
-
-    # -- what is left of a session and of a target ----------------------------------------------
-
-    def _wind_down(self, name: str, now: float) -> None:
-        """Kill the tasks of a session that is over, then give up a target that nobody wants."""
-        ledger = self._ledger
-        move = ledger.moves[name]
-        unwanted = move.target is not None and not move.copies
-        if unwanted and not move.disposable and switching.is_only_a_copy(ledger, move):
-            move = replace(move, disposable=True)
-            ledger.put_move(move)
-        if move.session is not None:
-            self._follow(move, now)
-            if not move.session.over or any(task.live for task in move.tasks):
-                return
-            ledger.give_up(task.id for task in move.tasks)  # killed, should one show up after all
-            self._too_long.pop(move.session.id, None)
-            has_files = move.session.receiver.fault == transfer.NOT_EMPTY
-            if has_files and name in ledger.observed.doubted:
-                ledger.observed.doubted[name] = frozenset()
-            move = replace(move, session=None, disposable=move.disposable and not has_files)
-            ledger.put_move(move)
-        if not unwanted:
-            return
-        if not (why := why_held(ledger, name)):
-            self._give_up_target(move, now)
-        elif self._gate.reconciled and self._told.get(name) != why:
-            self._told[name] = why
-            self._out.log(f"{name} does not start: {why}", warning=True)
-
-    def _give_up_target(self, move: Move, now: float) -> None:
-        text = switching.give_up_target(self._ledger, move, self._new_id, now)
-        self._out.log(text, warning=not move.disposable)
-        self._told.pop(move.pod, None)
-        self._sweep(now)
-
-    def _keep_doubt(self, move: Move) -> None:
-        """Store the doubt about a target: tasks that start from now on say nothing about it.
-
-        Once a sender gets data through, its receiver has found nothing but a half copy.
-        """
-        ledger = self._ledger
-        sender = move.session and move.session.sender
-        report = self._reports.latest.get(sender.id) if sender else None
-        sent = report is not None and (
-            report.progress.done > 0 or report.progress.stage == transfer.READY
-        )
-        if sent or move.target is None:
-            ledger.observed.doubted.pop(move.pod, None)
-        ids = ledger.observed.doubted.get(move.pod)
-        witnesses = None if ids is None else tuple(sorted(ids))
-        if witnesses != move.witnesses or (sent and not move.sent):
-            ledger.put_move(replace(move, witnesses=witnesses, sent=sent or move.sent))
-
-    def _follow(self, move: Move, now: float) -> None:
-        """Kill what is to end, and ask for tasks of which nothing is heard."""
-        assert move.session is not None
-        for task in move.tasks:
-            if task.live and move.session.over:
-                self._tasks.kill(task.id, task.agent_id, now)
-            report = self._reports.latest.get(task.id)
-            heard = max(task.since, report.at if report else 0.0, self._asked.get(move.pod, 0.0))
-            if task.live and now - heard >= STAGING_SECONDS:
-                self._asked[move.pod] = now
-                self._tasks.ask((each.id for each in move.tasks if each.live), now)
-
-    # -- after the switch -----------------------------------------------------------------------
-
-    def _finish(self, move: Move, now: float) -> None:
-        """Note that the instance has served on its target for long enough; forget old moves."""
-        ledger, pod = self._ledger, self._ledger.pods.get(move.pod)
-        held = pod.reservation if pod is not None else None
-        on_source = held is not None and held.resource_id == move.source
-        if move.phase is MovePhase.SWITCHED:
-            if pod is None or held is None or on_source or activities(ledger, move.pod, NEW_DATA):
-                self._end(move, MovePhase.CANCELLED, _left_otherwise(pod), now)
-            elif _has_started(ledger, pod):
-                if move.paused is None and move.stopped_at is not None:
-                    move = replace(move, paused=now - move.stopped_at)
-                    ledger.put_move(move)
-                if not is_recent(pod):
-                    ledger.put_move(move.entering(MovePhase.DONE, now))
-        elif move.phase in ENDED and move.target is None and move.session is None:
-            reported = move.phase is MovePhase.FAILED and on_source
-            if pod is None or (not reported and now - move.since >= KEPT_SECONDS):
-                self._asked.pop(move.pod, None)
-                ledger.drop_move(move.pod)
+    def _switch(self, move: Move, now: float) -> None:
+        """Give the instance its target, and log which volumes of the source are kept."""
+        source = switching.switch(self._ledger, move, self._new_id, now)
+        text = f"{move.pod} has moved to {move.target_host}: the copy is proven equal"
+        old_pod = source.former
+        kept = what_is_kept(self._ledger, old_pod, source.reason) or kept_up_to_then(old_pod)
+        self._outbox.log(f"{text}. {kept}" if kept else text)
+        self._request_all_offers(now)
 
 
-def _left_otherwise(pod: Pod | None) -> str:
-    if pod is not None and pod.data_outlives_agent:
-        return "it has failed over, or was replaced or restored meanwhile"
-    return "it was replaced or restored meanwhile"
+def _with_start_time(wait: MoveWait, previous: MoveWait | None, now: float) -> MoveWait:
+    """Return the wait with its start time. A wait begins again when `blocked` changes."""
+    if previous is not None and previous.blocked == wait.blocked:
+        return replace(wait, since=previous.since)
+    return replace(wait, since=now)
 
 
-def _pause_ends(move: Move, subscribed: float) -> float:
-    return max(move.since + move.max_pause, subscribed + SETTLE_SECONDS)
-
-
-def _has_started(ledger: Ledger, pod: Pod) -> bool:
-    """Return whether the instance does on its target what it did on its source."""
-    sleeps = pod.name in ledger.paused and any(t.state is TaskState.RUNNING for t in pod.tasks)
-    return sleeps or not is_down(ledger, pod)
+def _pause_deadline(move: Move, subscribed_at: float) -> float:
+    """Return when the pause of a move in the phase STOPPED times out."""
+    return max(move.since + move.max_pause, subscribed_at + SETTLE_SECONDS)

@@ -1,4 +1,8 @@
-"""Stops an instance for its move."""
+"""Stops an instance so that its move to another agent can finish.
+
+A move copies the data while the instance runs. The last pass and the change of agent need the
+instance to be down. That downtime is the move's *pause*.
+"""
 
 from dataclasses import replace
 
@@ -10,14 +14,21 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move, MovePhase, MoveWait
 
 
-def stop_for(
+def stop_for_move(
     move: Move, ledger: Ledger, gate: Gate, stopper: TaskStopper, now: float
 ) -> MoveWait | None:
-    """Begin the pause if the gate allows it; else return why not."""
+    """Put the move into the phase STOPPED, kill the instance's tasks, and return None.
+
+    The gate decides whether an instance may be stopped on purpose, for example by
+    `max-unavailable`. If the gate denies the stop, change nothing, and return the reason to wait.
+    """
     pod = ledger.pods[move.pod]
-    live = tuple(task.name for task in pod.tasks if task.live)
-    if denial := gate.denial(StopRequest(Action.MOVE, pod, live, MOVING), now):
+    live_task_names = tuple(task.name for task in pod.tasks if task.live)
+    denial = gate.denial(StopRequest(Action.MOVE, pod, live_task_names, MOVING), now)
+    if denial:
+        # Under the rule ECHO, the gate only waits until the master confirms that all status updates
+        # have arrived. Every other denial may last until an operator acts.
         return MoveWait(denial.reason.text, blocked=denial.rule is not Rule.ECHO)
     ledger.put_move(replace(move.entering(MovePhase.STOPPED, now), stopped_at=now, offline=False))
-    stopper.stop(pod, Stop(live, MOVING))
+    stopper.stop(pod, Stop(live_task_names, MOVING))
     return None

@@ -1,4 +1,16 @@
-"""Decides whether a copy may replace its source, and makes the records of either outcome."""
+"""Writes the records for the two outcomes of a move: the switch to the copy, or giving it up.
+
+A move copies an instance's volumes from its *source* reservation to a *target* reservation. In a
+*session*, a sender task and a receiver task do that, and each reports a checksum at the end. The
+*switch* makes the target the instance's reservation. It requires equal checksums, and that nothing
+can have written to the source since.
+
+The reservation that is left over is *retired*: no instance uses it, but it keeps a record. A
+retired source stays until an operator destroys it. An unfinished target, a *half copy*, is
+destroyed automatically, but only if it cannot have any other data.
+
+`ledger` holds the service's records in memory. All changes of one step are stored together.
+"""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -13,130 +25,165 @@ from holdfast.core.replicated.copies import keep_copies
 from holdfast.service.instance_names import task_id, type_and_index
 from holdfast.service.model import VolumeKind
 
+_BYTES_PER_MB = 1024**2
+
 
 def is_proven(move: Move, pod: Pod) -> bool:
-    """Return whether the target has exactly what the instance has written on its source.
+    """Return whether the target has exactly the data that the instance has written on its source.
 
-    The sender's executor starts nothing after the last pass has begun. Another one could have.
+    The sender's executor starts no task after the last pass has begun. A later executor could have
+    started one, so the checksums count only if the instance has had no later executor.
     """
     session = move.session
-    return (
-        move.phase is MovePhase.STOPPED
-        and session is not None
-        and not session.over
-        and session.sender is not None
-        and session.sender.digest != ""
-        and session.sender.digest == session.receiver.digest
-        and session.executor == pod.executor_id
-        and all(task.dead for task in pod.tasks)
-    )
+    if move.phase is not MovePhase.STOPPED or session is None or session.over:
+        return False
+    if session.sender is None or session.sender.digest == "":
+        return False
+    if session.sender.digest != session.receiver.digest:
+        return False
+    return session.executor == pod.executor_id and all(task.dead for task in pod.tasks)
 
 
 def switch(ledger: Ledger, move: Move, new_id: Callable[[], str], now: float) -> Retired:
-    """Give the instance the target, and retire its source, in one transaction."""
-    pod, target = ledger.pods[move.pod], move.target
+    """Give the instance the target, and retire its source. Return the record of the source."""
+    pod = ledger.pods[move.pod]
+    target = move.target
     assert target is not None
-    copies = ",".join((move.id, *move.images, *(volume.id for volume in target.volumes)))
-    moved = Cause(CauseCode.MOVED, f"moved to {target.hostname}", copies)
-    staying = tuple(task for task in pod.tasks if not _keeps_its_id(ledger, pod, task))
-    left = Retired(new_id(), replace(pod, tasks=staying, replace_at=None), moved, now)
+    # The reason for the retirement names the move and the volumes that have the copy.
+    copy_ids = ",".join((move.id, *move.images, *(volume.id for volume in target.volumes)))
+    reason = Cause(CauseCode.MOVED, f"moved to {target.hostname}", copy_ids)
+    source_tasks = tuple(task for task in pod.tasks if not _is_backup_task(ledger, pod, task))
+    source = Retired(new_id(), replace(pod, tasks=source_tasks, replace_at=None), reason, now)
     switched = move.entering(MovePhase.SWITCHED, now)
-    ledger.give_up(task.id for task in move.tasks)  # an old status of them may still arrive
+    # An old status of the sender or the receiver may still arrive after their records are gone.
+    ledger.give_up(task.id for task in move.tasks)
     ledger.put_move(replace(switched, target=None, session=None, message=""))
     ledger.put_pod(
         replace(
             pod,
-            reservation=replace(target.proven(), used=True, volumes=_filled(target.volumes)),
-            tasks=tuple(_carried_over(ledger, pod, task, new_id, now) for task in pod.tasks),
+            reservation=replace(target.proven(), used=True, volumes=_holding_data(target.volumes)),
+            tasks=tuple(_task_on_target(ledger, pod, task, new_id, now) for task in pod.tasks),
             moved=origin_of(pod),
             restart=None,
             replace_at=None,
             replicated=move.images if move.storage else pod.replicated,
         ),
-        leaves=Cause(CauseCode.MOVED, f"converted by its move to {target.hostname}", copies),
+        # This reason retires the replicated volumes that the instance no longer has.
+        leaves=Cause(CauseCode.MOVED, f"converted by its move to {target.hostname}", copy_ids),
     )
-    for id_ in move.images:
-        image = ledger.replicas.volumes[id_]
-        its = replace(image.encryption, new=False) if image.encryption else None
-        ledger.replicated.put(replace(image, left=None, used=True, encryption=its))
-    ledger.put_retired(left)
-    _note_last_use(ledger, left, move.size)
-    return left
+    _put_images_into_use(ledger, move)
+    ledger.put_retired(source)
+    _record_final_use(ledger, source, move.size)
+    return source
 
 
-def _filled(volumes: tuple[Volume, ...]) -> tuple[Volume, ...]:
-    """Return the volumes with the data: no executor may set their encryption up anew."""
-    return tuple(
-        replace(each, encryption=replace(each.encryption, new=False)) if each.encryption else each
-        for each in volumes
-    )
-
-
-def _note_last_use(ledger: Ledger, left: Retired, size: int | None) -> None:
-    """Nothing measures a retired volume, and an earlier count could make it look empty."""
-    volumes, observed = left.reservation.volumes, ledger.observed
+def _holding_data(volumes: tuple[Volume, ...]) -> tuple[Volume, ...]:
+    """Return the volumes marked as no longer new, so no executor sets up their encryption again."""
+    marked = []
     for volume in volumes:
-        if (use := observed.used.get(volume.id)) is None:
+        if volume.encryption:
+            marked.append(replace(volume, encryption=replace(volume.encryption, new=False)))
+        else:
+            marked.append(volume)
+    return tuple(marked)
+
+
+def _put_images_into_use(ledger: Ledger, move: Move) -> None:
+    """Mark the replicated (Ceph) volumes that the move has filled as the instance's own data."""
+    for image_id in move.images:
+        image = ledger.replicas.volumes[image_id]
+        encryption = replace(image.encryption, new=False) if image.encryption else None
+        ledger.replicated.put(replace(image, left=None, used=True, encryption=encryption))
+
+
+def _record_final_use(ledger: Ledger, source: Retired, copied_bytes: int | None) -> None:
+    """Correct the last measured use of the source's volumes, or forget that measurement.
+
+    Nothing measures a retired volume, and an earlier measurement could make it seem empty.
+    `copied_bytes` is the total of all volumes, so it helps only if there is a single volume.
+    """
+    volumes = source.reservation.volumes
+    observed = ledger.observed
+    for volume in volumes:
+        use = observed.used.get(volume.id)
+        if use is None:
             continue
-        if size is not None and len(volumes) == 1:
-            observed.used = observed.used.set(volume.id, use._replace(used=size / 1024**2))
+        if copied_bytes is not None and len(volumes) == 1:
+            final_use = use._replace(used=copied_bytes / _BYTES_PER_MB)
+            observed.used = observed.used.set(volume.id, final_use)
         else:
             observed.used = observed.used.delete(volume.id)
 
 
-def _keeps_its_id(ledger: Ledger, pod: Pod, task: Task) -> bool:
-    """A backup's run knows its task by the id, so that task moves with the instance."""
+def _is_backup_task(ledger: Ledger, pod: Pod, task: Task) -> bool:
     return any(spec.name == task.name and spec.backup for spec in ledger.spec_of(pod).tasks)
 
 
-def _carried_over(
+def _task_on_target(
     ledger: Ledger, pod: Pod, task: Task, new_id: Callable[[], str], now: float
 ) -> Task:
-    """Return what the instance keeps of an ended task: its goal, but not its container.
+    """Return the record of an ended task as the instance keeps it after the switch.
 
-    The id stays with the source, whose agent Mesos is asked about. The time that it is down begins
-    anew, or a policy might replace it before it starts.
+    The record keeps the task's goal, and loses the facts about its container. The old task id stays
+    with the retired source, because the core uses it to ask Mesos about that agent. Only a backup
+    task keeps its id, by which the backup run finds it.
+
+    The times of all tasks are shifted so that the latest is `now`. Otherwise a replacement policy
+    could count the pause as a failure, and replace the instance before it starts.
     """
-    since = now - (max(each.since for each in pod.tasks) - task.since)
+    latest_change = max(other.since for other in pod.tasks)
+    since = now - (latest_change - task.since)
     kept = replace(task, since=since, failures=0, not_before=0.0, mount=None, fenced=(), ip=None)
-    if _keeps_its_id(ledger, pod, task):
+    if _is_backup_task(ledger, pod, task):
         return kept
     return replace(kept, id=task_id(ledger.service.name, pod.name, task.name, new_id()))
 
 
-def is_only_a_copy(ledger: Ledger, move: Move) -> bool:
-    """Return whether the target is known to have nothing but what the move has put there.
+def is_target_only_a_copy(ledger: Ledger, move: Move) -> bool:
+    """Return whether the target is known to have no data except what the move has put there.
 
-    A whole disk comes with what is on it: only a receiver that has taken data has found it empty.
+    A move is *doubted* while its records may come from an old backup of ZooKeeper: the instance may
+    have switched and written to the target since. And a MOUNT disk may have had files before the
+    move. Only a receiver that has accepted data (`move.sent`) has found that disk empty.
     """
     assert move.target is not None
-    whole_disks = any(volume.kind is VolumeKind.MOUNT for volume in move.target.volumes)
-    return move.pod not in ledger.observed.doubted and (move.sent or not whole_disks)
+    if move.pod in ledger.observed.doubted:
+        return False
+    has_mount_disk = any(volume.kind is VolumeKind.MOUNT for volume in move.target.volumes)
+    return move.sent or not has_mount_disk
 
 
 def give_up_target(ledger: Ledger, move: Move, new_id: Callable[[], str], now: float) -> str:
-    """Retire the half copy, and have it destroyed if it is known to be one. Return the words."""
+    """Retire the target of a move that will not use it. Return the line for the log.
+
+    The volumes are destroyed if `move.disposable` says that they are only a half copy.
+    """
     target = move.target
     assert target is not None
     pod_type, index = type_and_index(move.pod)
     ledger.put_move(replace(move, target=None, disposable=False, sent=False))
     pod = ledger.pods.get(move.pod)
-    if not target.volumes and (pod is None or pod.replicated or move.storage) and move.disposable:
+    may_use_replicated = pod is None or pod.replicated or move.storage
+    if not target.volumes and may_use_replicated and move.disposable:
         unused = Cause(CauseCode.NEVER_STARTED, "the target of a move that did not finish")
         ledger.put_retired(Retired(new_id(), Pod(pod_type, index, target), unused, now))
         return f"releasing what was reserved for {move.pod} on {target.hostname}"
-    disposable = move.disposable or not target.volumes
-    reason = HALF_COPY if disposable else KEPT_TARGET
-    left = Retired(new_id(), Pod(pod_type, index, target), reason, now)
-    ledger.put_retired(left)
-    discard(ledger, left, now)
-    images = [] if move.disposable or target.volumes else keep_copies(ledger, move.pod)
-    if disposable and not images:
+    is_disposable = move.disposable or not target.volumes
+    reason = HALF_COPY if is_disposable else KEPT_TARGET
+    retired = Retired(new_id(), Pod(pod_type, index, target), reason, now)
+    ledger.put_retired(retired)
+    discard(ledger, retired, now)  # destroys volumes only if the reason allows that
+    kept_images = [] if move.disposable or target.volumes else keep_copies(ledger, move.pod)
+    if is_disposable and not kept_images:
         return f"removing the half copy of {move.pod} on {target.hostname}"
-    ids = [volume.id for volume in target.volumes] or [volume.id for volume in images]
-    where = f"on {target.hostname}" if target.volumes else f"in storage {images[0].storage}"
+    if target.volumes:
+        kept_ids = [volume.id for volume in target.volumes]
+        where = f"on {target.hostname}"
+    else:
+        kept_ids = [image.id for image in kept_images]
+        where = f"in storage {kept_images[0].storage}"
     return (
-        f"volume {', '.join(ids)} {where} was made for a move of {move.pod}, but may have other"
-        " data than a half copy, so it is kept. Look at it, then type `holdfast volumes destroy"
-        f" {ids[0]}`"
+        f"volume {', '.join(kept_ids)} {where} was made for a move of {move.pod}, but may have"
+        " other data than a half copy, so it is kept. Look at it, then type `holdfast volumes"
+        f" destroy {kept_ids[0]}`"
     )

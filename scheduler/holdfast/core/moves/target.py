@@ -1,4 +1,12 @@
-"""Says what a move reserves on its target, and when a target is of no use any more."""
+"""Computes what a move must reserve on its target, and checks whether a target is still usable.
+
+A move copies an instance's data from its *source* reservation to a new *target* reservation. That
+can take hours. Meanwhile the target's agent may fail, or the volumes, the placement rules and the
+cluster's policy (its *guardrails*) may change. So `MoveRunner` repeats the checks until the
+instance switches to the target.
+
+`pod` is the record of the instance, and `ledger` holds all records of the service in memory.
+"""
 
 import math
 from collections.abc import Container, Mapping
@@ -19,97 +27,122 @@ from holdfast.service.instance_names import type_of
 from holdfast.service.model import Operator, PodSpec, VolumeKind, VolumeSpec
 from holdfast_executor.contract.volume_use import VolumeUse
 
-SPARE = 1.1
-"""A volume gets at least so many times the size of its files, if it leaves or gets a whole disk,
-or has more than its size."""
+SIZE_MARGIN = 1.1
+"""When a target volume is sized by the measured data, it gets this multiple of the data."""
 
 
 def target_spec(
-    known: StoredService, used: Mapping[str, VolumeUse], pod: Pod, same_host: bool = False
+    records: StoredService, volume_use: Mapping[str, VolumeUse], pod: Pod, same_host: bool = False
 ) -> PodSpec:
-    """Return the pod as its target is reserved: with room for every volume that it has.
+    """Return the pod definition by which a target is reserved, with room for each present volume.
 
-    On its own host the instance has its ports already, and reserves them after the switch.
+    `volume_use` has the last measurements by volume id. With `same_host` the result has no ports:
+    the instance still holds them on that host, and reserves them again after the switch.
     """
     assert pod.reservation is not None
-    wanted = with_kept_kind(known.service.pod(pod.type), pod, known.replicas)
-    launched = known.configs[pod.launched_with].pod(pod.type) if pod.tasks else wanted
-    pairs = zip(amounts(wanted, USUAL_SHARE), amounts(launched, USUAL_SHARE), strict=True)
-    spec = wanted if all(new >= old for new, old in pairs) else launched
-    asked = {volume.path: volume for volume in as_ordered(wanted, known.sizes, pod.name).volumes}
-    volumes = (_room(v, asked.get(v.path), used.get(v.id)) for v in pod.reservation.volumes)
+    # The current definition, but with the kind of volumes (local or replicated) that the pod has.
+    wanted = with_kept_kind(records.service.pod(pod.type), pod, records.replicas)
+    launched = records.configs[pod.launched_with].pod(pod.type) if pod.tasks else wanted
+    # If the current definition has less of any resource, reserve as for the last launch.
+    amount_pairs = zip(amounts(wanted, USUAL_SHARE), amounts(launched, USUAL_SHARE), strict=True)
+    spec = wanted if all(new >= old for new, old in amount_pairs) else launched
+    resized = as_ordered(wanted, records.sizes, pod.name)  # with sizes that operators have set
+    wanted_by_path = {volume.path: volume for volume in resized.volumes}
+    target_volumes = tuple(
+        _target_volume(volume, wanted_by_path.get(volume.path), volume_use.get(volume.id))
+        for volume in pod.reservation.volumes
+    )
+    # All volumes are listed once, at the level of the pod.
     return replace(
         spec,
         placement=wanted.placement,
         replicated_volumes=wanted.replicated_volumes,
-        shared_volumes=tuple(volumes),
+        shared_volumes=target_volumes,
         tasks=tuple(
             replace(task, volumes=(), ports=() if same_host else task.ports) for task in spec.tasks
         ),
         resource_sets=tuple(
-            replace(each, volumes=(), ports=() if same_host else each.ports)
-            for each in spec.resource_sets
+            replace(resource_set, volumes=(), ports=() if same_host else resource_set.ports)
+            for resource_set in spec.resource_sets
         ),
     )
 
 
-def _room(volume: Volume, asked: VolumeSpec | None, use: VolumeUse | None) -> VolumeSpec:
-    """Return the volume that svc.yml asks for, but large enough for the data of this one."""
-    asked, least = asked or volume.spec, volume.size_mb
-    if use is not None:
-        if volume.kind is VolumeKind.MOUNT:
-            least = min(least, use.used * SPARE)
-        elif asked.kind is VolumeKind.MOUNT or use.used > least:  # few agents enforce the size
-            least = max(least, use.used * SPARE)
-    return replace(asked, size_mb=max(asked.size_mb, math.ceil(least)))
+def _target_volume(source: Volume, wanted: VolumeSpec | None, use: VolumeUse | None) -> VolumeSpec:
+    """Return the volume that svc.yml asks for, enlarged to hold the data of the `source` volume.
 
-
-def unusable(ledger: Ledger, pod: Pod, target: Reservation, away: Container[str]) -> str:
-    """Return why the instance must not go to that host; "" if it may.
-
-    `away` are the ids of the agents that are out of reach, serviced or deactivated.
+    `wanted` is None if svc.yml no longer has the volume. `use` is None without a measurement.
     """
+    wanted = wanted or source.spec
+    min_size_mb: float = source.size_mb
+    if use is not None:
+        data_mb = use.used * SIZE_MARGIN
+        exceeds_its_size = use.used > source.size_mb  # few agents enforce the size
+        if source.kind is VolumeKind.MOUNT:
+            min_size_mb = min(min_size_mb, data_mb)  # the disk may be far larger than the data
+        elif wanted.kind is VolumeKind.MOUNT or exceeds_its_size:
+            min_size_mb = max(min_size_mb, data_mb)
+    return replace(wanted, size_mb=max(wanted.size_mb, math.ceil(min_size_mb)))
+
+
+def why_target_unusable(
+    ledger: Ledger, pod: Pod, target: Reservation, unavailable_agent_ids: Container[str]
+) -> str | None:
+    """Return why the instance must not move to the reserved target, or None if it may."""
     host = target.hostname
-    if target.agent_id in away:
+    if target.agent_id in unavailable_agent_ids:
         return f"agent {host} is unreachable, deactivated or being serviced"
     if closed(ledger, host) is not None:
         return f"{host} is in maintenance"
-    spec, peers = ledger.service.pod(pod.type), ledger.index.peers_of(pod.name, pod.type)
-    rails = ledger.guardrails
-    if why := forbidden_place(rails, spec, target, peers) or forbidden_reservation(rails, target):
-        return f"the policy no longer allows {host}: {why}"
-    # The target counts as an instance's place meanwhile, which would upset a comparison.
-    strict = [rule for rule in spec.placement if rule.operator is not Operator.GROUP_BY]
-    refusal = first_refusal(strict, target, peers)
-    return f"the placement rules no longer allow {host} ({refusal})" if refusal else ""
+    spec = ledger.service.pod(pod.type)
+    peers = ledger.index.peers_of(pod.name, pod.type)
+    guardrails = ledger.guardrails
+    breach = forbidden_place(guardrails, spec, target, peers)
+    breach_of_policy = breach or forbidden_reservation(guardrails, target)
+    if breach_of_policy:
+        return f"the policy no longer allows {host}: {breach_of_policy}"
+    # GROUP_BY compares the counts of instances. Targets count as instances during a move, which
+    # would distort that comparison.
+    rules = [rule for rule in spec.placement if rule.operator is not Operator.GROUP_BY]
+    refusal = first_refusal(rules, target, peers)
+    return f"the placement rules no longer allow {host} ({refusal})" if refusal else None
 
 
-def outgrown(source: Reservation, target: Reservation, converts: bool) -> bool:
-    """Return whether the instance has got another or a larger volume since the move began.
+def has_outgrown_target(source: Reservation, target: Reservation, is_conversion: bool) -> bool:
+    """Return whether the source has got a new or a larger volume since the target was reserved.
 
-    A conversion has its own check of the paths, and its volumes can grow after the switch.
+    A conversion between local and replicated volumes is exempt. It has its own check of the paths,
+    and its volumes can grow after the switch.
     """
-    room = {volume.path: volume.size_mb for volume in target.volumes}
-    return not converts and any(
-        volume.path not in room
-        or (volume.kind is not VolumeKind.MOUNT and volume.size_mb > room[volume.path])
-        for volume in source.volumes
-    )
+    if is_conversion:
+        return False
+    target_mb_by_path = {volume.path: volume.size_mb for volume in target.volumes}
+    for volume in source.volumes:
+        if volume.path not in target_mb_by_path:
+            return True
+        if volume.kind is not VolumeKind.MOUNT and volume.size_mb > target_mb_by_path[volume.path]:
+            return True
+    return False
 
 
-def forbidden_target(ledger: Ledger, name: str, at: Place) -> Refusal | None:
-    """Return why the instance must not move there, as long as the others stay where they are."""
+def policy_refusal(ledger: Ledger, name: str, agent: Place) -> Refusal | None:
+    """Return why the policy forbids the agent for the named instance, or None if it allows it.
+
+    The answer assumes that the other instances stay on their agents.
+    """
     pod_type = type_of(name)
     peers = ledger.index.peers_of(name, pod_type)
-    return forbidden_place(ledger.guardrails, ledger.service.pod(pod_type), at, peers)
+    return forbidden_place(ledger.guardrails, ledger.service.pod(pod_type), agent, peers)
 
 
 def barred_moves(ledger: Ledger) -> frozenset[str]:
-    """Return the instances whose last move names a host that the policy forbids."""
-    return frozenset(
-        name
-        for name, move in ledger.moves.items()
-        if (at := ledger.observed.named_hosts.get(move.to)) is not None
-        and ledger.rank(name) is not None
-        and forbidden_target(ledger, name, at)
-    )
+    """Return the instances whose last move names a host (`--to`) that the policy forbids."""
+    names = set()
+    for name, move in ledger.moves.items():
+        agent = ledger.observed.named_hosts.get(move.to)
+        if agent is None:
+            continue
+        is_in_definition = ledger.rank(name) is not None
+        if is_in_definition and policy_refusal(ledger, name, agent):
+            names.add(name)
+    return frozenset(names)

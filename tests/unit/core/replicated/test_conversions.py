@@ -105,7 +105,7 @@ def test_an_encrypted_volume_gets_inodes_for_all_files_or_the_command_says_that_
     (warning,) = shortfalls(ledger, ledger.observed.evidence, "node-0")
     assert "has inodes for only" in warning
     assert "inodes" not in order(world, "fast")
-    conversion.prepare(ledger, ledger.moves["node-0"], pod, lambda: "new", world.now)
+    conversion.prepare_images(ledger, ledger.moves["node-0"], pod, lambda: "new", world.now)
     assert ledger.replicas.volumes["new"].size_mb * 128 > 700_000
 
 

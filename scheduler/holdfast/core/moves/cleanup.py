@@ -1,0 +1,203 @@
+"""Removes what moves leave over: ended sessions, unwanted targets, and old records.
+
+A move copies an instance's data from its *source* reservation to a *target* reservation, and then
+*switches* the instance to the target. A *session* is one try to copy, with a sender task and a
+receiver task. When a move fails or is cancelled, its target has a *half copy*. `MoveRunner` calls
+this module for each move in each step.
+
+The main rule is that a target is destroyed only if it surely has nothing but a half copy. If
+ZooKeeper was restored from a backup, a move that seems unfinished may have switched long ago, and
+its target has the newest data. A scheduler that loads an unfinished move therefore *doubts* it
+(`Observed.doubted_moves`), until a status of one of certain tasks, the *witnesses*, shows that the
+records are current.
+"""
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from holdfast.core.disruption.gate import Gate
+from holdfast.core.instances.activity import activities
+from holdfast.core.instances.activity_table import NEW_DATA
+from holdfast.core.instances.availability import is_down, is_recent
+from holdfast.core.moves import switch as switching
+from holdfast.core.moves.failures import MoveFailureHandler, describe_relocation
+from holdfast.core.outbox import Outbox
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.move_doubt import why_held
+from holdfast.core.records.moves import ENDED, Move, MovePhase
+from holdfast.core.records.pods import Pod
+from holdfast.core.tasks.progress import Reports
+from holdfast.core.tasks.tracker import STAGING_SECONDS, TaskTracker
+from holdfast.mesos.messages import TaskState
+from holdfast_executor.contract import transfer
+
+KEPT_SECONDS = 3600.0
+"""How long a done or cancelled move stays listed. A failed move stays until it is cancelled."""
+
+
+class MoveCleanup:
+    """Ends sessions, gives up targets, and completes and forgets moves."""
+
+    def __init__(
+        self,
+        ledger: Ledger,
+        outbox: Outbox,
+        new_id: Callable[[], str],
+        *,
+        gate: Gate,
+        tasks: TaskTracker,
+        reports: Reports,
+        failures: MoveFailureHandler,
+        request_all_offers: Callable[[float], None],
+        on_session_removed: Callable[[str], object],
+    ) -> None:
+        self._ledger = ledger
+        """The service's records in memory."""
+        self._outbox = outbox
+        """Collects the log lines of the step."""
+        self._new_id = new_id
+        self._gate = gate
+        """Is only asked whether reconciliation is complete."""
+        self._tasks = tasks
+        """Kills and reconciles tasks."""
+        self._reports = reports
+        """Has the latest progress report of each sender and receiver."""
+        self._failures = failures
+        self._request_all_offers = request_all_offers
+        """Asks for the offers of all agents, with which unused reservations are released."""
+        self._on_session_removed = on_session_removed
+        """Is called with the id of each session that is removed from its move."""
+        self._reconciled_at: dict[str, float] = {}
+        """When Mesos was last asked for the tasks of a session, by instance name."""
+        self._logged_warnings: dict[str, str] = {}
+        """The last logged reason why a doubted move blocks an instance, by instance name."""
+
+    def clean_up(self, name: str, now: float) -> None:
+        """Do all cleanup that is due for the move of the named instance."""
+        moves = self._ledger.moves
+        # Each of these calls may store a new record of the move.
+        self._remove_leftovers(moves[name], now)
+        self._store_doubt(moves[name])
+        self._complete_or_forget(moves[name], now)
+
+    def _remove_leftovers(self, move: Move, now: float) -> None:
+        """Remove a session that is over once its tasks have ended. Then give up its target."""
+        ledger = self._ledger
+        has_unwanted_target = move.target is not None and not move.copies
+        is_kept_so_far = has_unwanted_target and not move.disposable
+        if is_kept_so_far and switching.is_target_only_a_copy(ledger, move):
+            move = replace(move, disposable=True)
+            ledger.put_move(move)
+        if move.session is not None:
+            self._kill_or_reconcile_tasks(move, now)
+            if not move.session.over or any(task.live for task in move.tasks):
+                return
+            move = self._remove_session(move)
+        if has_unwanted_target:
+            self._give_up_target_unless_doubted(move, now)
+
+    def _kill_or_reconcile_tasks(self, move: Move, now: float) -> None:
+        """Kill the tasks of a session that is over, and reconcile tasks that have been silent."""
+        assert move.session is not None
+        for task in move.tasks:
+            if not task.live:
+                continue
+            if move.session.over:
+                self._tasks.kill(task.id, task.agent_id, now)
+            report = self._reports.latest.get(task.id)
+            reported_at = report.at if report else 0.0
+            silent_since = max(task.since, reported_at, self._reconciled_at.get(move.pod, 0.0))
+            if now - silent_since >= STAGING_SECONDS:
+                self._reconciled_at[move.pod] = now
+                self._tasks.ask((other.id for other in move.tasks if other.live), now)
+
+    def _remove_session(self, move: Move) -> Move:
+        """Store and return the move without its ended session."""
+        assert move.session is not None
+        ledger = self._ledger
+        ledger.give_up(task.id for task in move.tasks)  # such a task is killed if it reappears
+        self._on_session_removed(move.session.id)
+        # Files that the receiver did not expect may be real data, so the target must be kept.
+        found_files = move.session.receiver.fault == transfer.NOT_EMPTY
+        if found_files and move.pod in ledger.observed.doubted:
+            ledger.observed.doubted[move.pod] = frozenset()  # no witness can end the doubt
+        move = replace(move, session=None, disposable=move.disposable and not found_files)
+        ledger.put_move(move)
+        return move
+
+    def _give_up_target_unless_doubted(self, move: Move, now: float) -> None:
+        """Give up the target. If it may have the instance's newest data, warn once instead."""
+        name = move.pod
+        why_blocked = why_held(self._ledger, name)
+        if not why_blocked:
+            log_line = switching.give_up_target(self._ledger, move, self._new_id, now)
+            self._outbox.log(log_line, warning=not move.disposable)
+            self._logged_warnings.pop(name, None)
+            self._request_all_offers(now)
+        elif self._gate.reconciled and self._logged_warnings.get(name) != why_blocked:
+            self._logged_warnings[name] = why_blocked
+            self._outbox.log(f"{name} does not start: {why_blocked}", warning=True)
+
+    def _store_doubt(self, move: Move) -> None:
+        """End the doubt about the target if possible, and store the witnesses with the move.
+
+        The next scheduler must use the same witnesses, because tasks that start later prove nothing
+        about the target. The doubt ends once a sender gets data through: its receiver has then
+        found nothing but a half copy.
+        """
+        ledger = self._ledger
+        has_sent = self._has_sent_data(move)
+        if has_sent or move.target is None:
+            ledger.observed.doubted.pop(move.pod, None)
+        witness_ids = ledger.observed.doubted.get(move.pod)
+        witnesses = None if witness_ids is None else tuple(sorted(witness_ids))
+        is_first_data = has_sent and not move.sent
+        if witnesses != move.witnesses or is_first_data:
+            ledger.put_move(replace(move, witnesses=witnesses, sent=has_sent or move.sent))
+
+    def _has_sent_data(self, move: Move) -> bool:
+        """Return whether the present sender has reported that the receiver accepts its data."""
+        if move.session is None or move.session.sender is None:
+            return False
+        report = self._reports.latest.get(move.session.sender.id)
+        if report is None:
+            return False
+        return report.progress.done > 0 or report.progress.stage == transfer.READY
+
+    def _complete_or_forget(self, move: Move, now: float) -> None:
+        """Complete a move that has switched, or delete the record of a move that ended long ago."""
+        ledger = self._ledger
+        pod = ledger.pods.get(move.pod)
+        reservation = pod.reservation if pod is not None else None
+        is_on_source = reservation is not None and reservation.resource_id == move.source
+        if move.phase is MovePhase.SWITCHED:
+            if (
+                pod is None
+                or reservation is None
+                or is_on_source
+                or activities(ledger, move.pod, NEW_DATA)  # it is being replaced or restored
+            ):
+                self._failures.cancel(move, describe_relocation(pod), now)
+            elif _has_started(ledger, pod):
+                self._complete(move, pod, now)
+        elif move.phase in ENDED and move.target is None and move.session is None:
+            is_open_failure = move.phase is MovePhase.FAILED and is_on_source
+            has_expired = not is_open_failure and now - move.since >= KEPT_SECONDS
+            if pod is None or has_expired:
+                self._reconciled_at.pop(move.pod, None)
+                ledger.drop_move(move.pod)
+
+    def _complete(self, move: Move, pod: Pod, now: float) -> None:
+        """Record the downtime. Mark the move as DONE once the instance has been ready for long."""
+        if move.paused is None and move.stopped_at is not None:
+            move = replace(move, paused=now - move.stopped_at)
+            self._ledger.put_move(move)
+        if not is_recent(pod):
+            self._ledger.put_move(move.entering(MovePhase.DONE, now))
+
+
+def _has_started(ledger: Ledger, pod: Pod) -> bool:
+    """Return whether the instance serves again. For a paused instance, a running task is enough."""
+    if pod.name in ledger.paused and any(task.state is TaskState.RUNNING for task in pod.tasks):
+        return True
+    return not is_down(ledger, pod)
