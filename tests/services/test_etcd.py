@@ -20,7 +20,7 @@ from pathlib import Path
 import pytest
 import requests
 
-from holdfast.engine.disruption_url import MOST_OF_A_REASON
+from holdfast.engine.disruption_url import MAX_REASON_LENGTH
 from holdfast.service.load import load
 from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.task_env import task_environment
@@ -681,7 +681,7 @@ def test_stops_are_decided_by_the_quorum_of_all_voters(executor: Executor) -> No
     wait_for(lambda: f"member remove {dead}`" in executor.refusal(first, third), "refusal")
     reason = executor.refusal(first, second)
     assert "3 of its 4 voters, and 2 would be left. etcd-9 is down" in reason
-    assert len(reason) <= MOST_OF_A_REASON
+    assert len(reason) <= MAX_REASON_LENGTH
     assert executor.ready(first)
     assert executor.refusal(first, foreign) == "", "it is down already"
 

@@ -203,7 +203,7 @@ class Stream:
     def report(self, report: Report) -> None:
         if self.heard and self.subscribed and self._owner.alive:
             # No other thread would empty a full inbox, so it must never count as full.
-            self._owner.engine._inbox._from_master = 0
+            self._owner.engine._inbox._master_weight = 0
             self._owner.engine.reported(report)
 
     def progress(self, task_id: str, progress: Progress) -> None:

@@ -24,14 +24,14 @@ def test_changes_are_posted_and_an_answer_counts_for_five_minutes(monkeypatch):
     ask = partial(machines.ask_agents, Access(), "http://master")
     watch = AgentWatch(ask, lambda event: posted.append(event.since), lambda: now)
     for now in (20.0, 40.0):  # noqa: B007 - the clock reads it
-        watch.look()
+        watch.poll()
     assert posted == [{"agent-2": 20.0}]
     agents.clear()
     now = 339.0
-    watch.look()
+    watch.poll()
     assert len(posted) == 1
     now = 340.0
-    watch.look()
+    watch.poll()
     assert posted[1:] == [{}]
 
 
@@ -51,8 +51,8 @@ def test_the_reservations_of_an_agent_are_posted_once_when_it_joins(monkeypatch)
     monkeypatch.setattr(machines, "ask_operator", answer)
     ask = partial(machines.ask_agents, Access(), "http://master")
     watch = AgentWatch(ask, lambda event: posted.append(event.reserved), lambda: 0.0)
-    watch.look()
+    watch.poll()
     agents["clone"] = [reserved]
-    watch.look()
-    watch.look()
+    watch.poll()
+    watch.poll()
     assert posted == [{"r1": ("original",)}, {"r1": ("clone",)}]

@@ -11,7 +11,7 @@ import pytest
 
 from holdfast.core.effects import AskDisruption, InspectAgent
 from holdfast.engine.agent_inspector import inspect
-from holdfast.engine.disruption_url import said_by_url
+from holdfast.engine.disruption_url import check_by_url
 from holdfast.http_session import BadAnswer, ask, is_loopback, open_session, proxies_for, trusted
 from holdfast.mesos.access import Access
 from holdfast.service.disruption_model import DisruptionCheck
@@ -69,7 +69,7 @@ def proxy(monkeypatch: pytest.MonkeyPatch) -> Iterator[Proxy]:
 
 def test_nothing_inside_the_cluster_is_asked_through_a_proxy(proxy: Proxy) -> None:
     url = "http://node-0.invalid:1"
-    check = said_by_url(AskDisruption("q", "db", DisruptionCheck(url), {"pod": "db-0"}, {}))
+    check = check_by_url(AskDisruption("q", "db", DisruptionCheck(url), {"pod": "db-0"}, {}))
     assert "cannot be resolved" in check.reason
     assert "cannot be resolved" in inspect(Access(), InspectAgent("a1", url)).reason
     assert not proxy.asked

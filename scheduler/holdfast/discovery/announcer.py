@@ -152,7 +152,7 @@ class Announcer:
                 self._stopped,
                 ANSWER_SECONDS,
                 asked,
-                looks_for_others=True,
+                detect_leftovers=True,
             )
         except (OSError, ValueError, subprocess.SubprocessError) as error:
             return f"it cannot run: {error}"

@@ -1,7 +1,11 @@
-"""Asks agents for their features (`/flags` and `/version`).
+"""Reads the features of Mesos agents from their endpoints `/flags` and `/version`.
 
-Anyone who registers as an agent is asked. So the credentials here must not be those of the
-framework, which would allow others to take it over.
+Offers do not say which isolators or image providers an agent has. So the scheduler's core requests
+an inspection (`InspectAgent`) before it places an instance that needs such a feature. The result
+returns to the core as the event `AgentInspected`.
+
+Any machine that registers as an agent gets these requests. So they must not carry the framework's
+credentials, with which that machine could take over the framework.
 """
 
 import json
@@ -22,14 +26,17 @@ from holdfast.mesos.messages import AgentFeatures
 from holdfast.mesos.parse import parse_version
 from holdfast.mesos.stream import connection_problem
 
-ANSWER_SECONDS = 5.0
+TIMEOUT_SECONDS = 5.0
+"""The time limit of each HTTP request."""
+
 DEFAULT_ISOLATION = "posix/cpu,posix/mem"
+"""Mesos' default for `--isolation`."""
 
 log = structlog.get_logger("holdfast.engine.agent_inspector")
 
 
 class AgentInspector(Asker[InspectAgent, AgentInspected]):
-    """Asks agents for their features."""
+    """Inspects agents in background threads, and passes each result to `post`."""
 
     def __init__(
         self,
@@ -37,13 +44,15 @@ class AgentInspector(Asker[InspectAgent, AgentInspected]):
         post: Callable[[AgentInspected], None],
         encrypted: Callable[[], bool] = lambda: False,
     ) -> None:
-        """`encrypted`: the master uses TLS, so agents do, too."""
         super().__init__(post, "inspect")
         self._access = access
-        self._encrypted = encrypted
+        """Makes HTTP sessions with the credentials and TLS settings for agents."""
+        self._master_uses_tls = encrypted
+        """Returns whether the master uses TLS. The agents then use TLS too."""
 
     def answer(self, question: InspectAgent) -> AgentInspected:
-        if self._encrypted():
+        """Inspect the agent, and log a failure."""
+        if self._master_uses_tls():
             # Masters give agent URLs as http:// even if agents use TLS (Mesos 1.11).
             question = replace(question, url=question.url.replace("http://", "https://", 1))
         event = inspect(self._access, question)
@@ -52,20 +61,21 @@ class AgentInspector(Asker[InspectAgent, AgentInspected]):
         return event
 
     def failed(self, question: InspectAgent, reason: str) -> AgentInspected:
+        """Return the event for an inspection that has raised an unexpected exception."""
         return AgentInspected(question.agent_id, None, reason)
 
 
 def inspect(access: Access, question: InspectAgent) -> AgentInspected:
-    """Return the agent's features; never raises for errors of the network or the agent."""
-    id_ = question.agent_id
+    """Return the agent's features. An error of the network or the agent becomes the `reason`."""
+    agent_id = question.agent_id
     if not question.url:
-        return AgentInspected(id_, None, "its offers do not contain its address")
+        return AgentInspected(agent_id, None, "its offers do not contain its address")
     try:
         with access.session(question.url) as session:
-            flags = _answer(session, f"{question.url}/flags")
-            # This option applies to the whole process, not to the agent in it.
-            version = _answer(session, urljoin(question.url, "/version"))
-        return AgentInspected(id_, features(flags, version))
+            flags = _get_json(session, f"{question.url}/flags")
+            # /version belongs to the process, so it is at the root, not below the agent's path.
+            version = _get_json(session, urljoin(question.url, "/version"))
+        return AgentInspected(agent_id, features(flags, version))
     except json.JSONDecodeError as error:
         reason = f"its API at {question.url} did not return JSON: {error}"
     except requests.RequestException as error:
@@ -74,39 +84,46 @@ def inspect(access: Access, question: InspectAgent) -> AgentInspected:
         reason = f"its API at {question.url} refused the request: {error}"
     except (KeyError, TypeError, ValueError, AttributeError) as error:
         reason = f"its API at {question.url} returned an unexpected answer: {error!r}"
-    return AgentInspected(id_, None, reason)
+    return AgentInspected(agent_id, None, reason)
 
 
 class AgentRefused(Exception):
-    """The agent did not answer with HTTP 200."""
+    """The agent has responded with another HTTP status than 200."""
 
 
-def _answer(session: requests.Session, url: str) -> Any:
-    answer = ask(session, "GET", url, ANSWER_SECONDS)
-    if answer.status in (401, 403):
-        raise AgentRefused(f"HTTP {answer.status}: it requires credentials; set --agent-auth-file")
-    if answer.status != 200:
+def _get_json(session: requests.Session, url: str) -> Any:
+    response = ask(session, "GET", url, TIMEOUT_SECONDS)
+    if response.status in (401, 403):
         raise AgentRefused(
-            f"{url} returned HTTP {answer.status}: {answer.text() or 'no reason given'}"
+            f"HTTP {response.status}: it requires credentials; set --agent-auth-file"
         )
-    return json.loads(answer.body)
+    if response.status != 200:
+        raise AgentRefused(
+            f"{url} returned HTTP {response.status}: {response.text() or 'no reason given'}"
+        )
+    return json.loads(response.body)
 
 
 def features(flags: Any, version: Any) -> AgentFeatures:
-    """Parse the answers. Raises KeyError, TypeError, ValueError or AttributeError."""
-    values = flags["flags"]
-    if not (numbers := parse_version(version["version"])):
+    """Parse the JSON bodies of `/flags` and `/version`.
+
+    Raises KeyError, TypeError, ValueError or AttributeError for an unexpected body.
+    """
+    flag_values = flags["flags"]
+    version_numbers = parse_version(version["version"])
+    if not version_numbers:
         raise ValueError(f"{version['version']!r} is not a valid version")
     return AgentFeatures(
-        launcher=values.get("launcher", "posix"),
-        isolation=_names(values.get("isolation", DEFAULT_ISOLATION)),
-        image_providers=_names(values.get("image_providers", "")),
-        has_cni=bool(values.get("network_cni_config_dir")),
-        version=numbers,
-        image_store=values.get("docker_store_dir", ""),
-        registry=values.get("docker_registry", ""),
+        launcher=flag_values.get("launcher", "posix"),
+        isolation=_split_names(flag_values.get("isolation", DEFAULT_ISOLATION)),
+        image_providers=_split_names(flag_values.get("image_providers", "")),
+        has_cni=bool(flag_values.get("network_cni_config_dir")),
+        version=version_numbers,
+        image_store=flag_values.get("docker_store_dir", ""),
+        registry=flag_values.get("docker_registry", ""),
     )
 
 
-def _names(text: str) -> frozenset[str]:
+def _split_names(text: str) -> frozenset[str]:
+    """Return the entries of a comma-separated flag, in lower case."""
     return frozenset(name.strip().lower() for name in text.split(",") if name.strip())

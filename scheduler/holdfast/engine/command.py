@@ -1,4 +1,12 @@
-"""Runs commands of svc.yml on the scheduler's machine, such as those of disruption checks."""
+"""Runs shell commands on the scheduler's own machine, with a time limit and few variables.
+
+A service's definition (svc.yml) can name such commands, for example a disruption check, which says
+whether an instance may be stopped. The author of a definition is not necessarily trusted on this
+machine. So the scheduler's policy must allow each command, and the command gets none of the
+scheduler's secrets in its environment. When the command ends, its entire process group is killed.
+
+The functions block, and are called from background threads.
+"""
 
 import os
 import re
@@ -16,16 +24,18 @@ from holdfast.service.admission.commands import SchedulerCommand
 from holdfast.service.admission.policy import Policy, needs_permission
 
 KILLED_SECONDS = 2.0
-"""Seconds to wait for a killed command to end."""
+"""How long to wait for a killed command to end."""
 
 SHELL = "/bin/sh"
-INHERITED = ("HOME", "LANG", "PATH")
-"""The only variables that a command gets from the scheduler: others may contain secrets."""
 
-MOST_BYTES = 65_536
-"""The number of bytes kept of the end of a command's output."""
+INHERITED_VARIABLES = ("HOME", "LANG", "PATH")
+"""The only variables that a command gets from the scheduler. Others may contain secrets."""
+
+MAX_OUTPUT_BYTES = 65_536
+"""How much of the end of a command's output is kept."""
 
 POLL_SECONDS = 0.05
+"""The interval of the checks for the command's end, the time limit and a stop."""
 
 _NAME = re.compile(
     r"(?!LD_|GIT_CONFIG_)"
@@ -33,27 +43,33 @@ _NAME = re.compile(
     r"|\w+_(COUNT|IPS|[0-9]+_(IP|HOSTNAME|ZONE|PORT_\w+)))",
     re.ASCII,
 )
-"""The variables that a command can get. A definition chooses parts of their names, so none may
-control a shell, the loader or another program."""
+"""The names of the variables that a command can get, such as `POD_NAME` or `DB_0_IP`. A definition
+chooses parts of these names, so no match may control a shell, the loader or another program."""
 
 _SHELL_SYNTAX = re.compile(r"""[$`;&|<>(){}*?!#~'"\\\x00-\x1f\x7f]|(?<![^ ])-""")
-"""Replaced in values, for commands that pass them to another shell or use them without quotes."""
+"""Special characters of the shell, and a dash that begins a word. They are replaced in the values
+of variables, because a command may pass a value to another shell, or use it without quotes."""
 
 
 class NotAllowed(Exception):
-    """The command was not run. The message says how to allow it, without a subject."""
+    """The policy does not allow the command, which therefore has not run.
+
+    The message says how to allow it. The caller puts a subject in front, such as "its command".
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class Ended:
-    """How a command ended: its exit code, negative for a signal; why it was killed, if it was; and
-    the end of its output."""
+    """The result of a shell command."""
 
     code: int
+    """The exit code, or the negative number of the signal that has ended the command."""
     killed: str | None
+    """Why this module has killed the command, or None if the command has ended by itself."""
     output: bytes
+    """The end of its combined stdout and stderr."""
     left_running: bool = False
-    """Whether it had processes in the background, which were killed."""
+    """Whether it has left background processes, which were killed. Only set on request."""
 
 
 def run(
@@ -62,19 +78,20 @@ def run(
     variables: Mapping[str, str],
     stopped: threading.Event,
     seconds: float,
-    asked: bytes = b"",
+    stdin: bytes = b"",
     *,
-    looks_for_others: bool = False,
+    detect_leftovers: bool = False,
 ) -> Ended:
-    """Run a command with `asked` as its input, until it ends, `stopped` is set or time is over.
+    """Run a definition's command until it ends, `stopped` is set, or `seconds` have passed.
 
-    Afterwards no process of its group is left. Raises NotAllowed unless `policy` allows it, and
-    OSError, ValueError or SubprocessError if it cannot be run, or not be killed.
+    `detect_leftovers` asks for `left_running` in the result. Raises NotAllowed unless `policy`
+    allows the command. Raises OSError, ValueError or SubprocessError if the command cannot be
+    started or killed.
     """
     if not policy.allows(command):
         raise NotAllowed(needs_permission(command))
     return run_shell(
-        command.text, environment(variables), stopped, seconds, asked, looks_for_others
+        command.text, environment(variables), stopped, seconds, stdin, detect_leftovers
     )
 
 
@@ -83,82 +100,89 @@ def run_shell(
     env: Mapping[str, str],
     stopped: threading.Event,
     seconds: float,
-    asked: bytes = b"",
-    looks_for_others: bool = False,
+    stdin: bytes = b"",
+    detect_leftovers: bool = False,
 ) -> Ended:
-    """As `run`, but asks no permission: only for commands of the scheduler's own operator."""
-    with tempfile.TemporaryFile() as told:
-        told.write(asked)
-        told.seek(0)
+    """Run a command like `run`, but without the policy. Only for the operator's own commands."""
+    with tempfile.TemporaryFile() as stdin_file:
+        stdin_file.write(stdin)
+        stdin_file.seek(0)
         # A session is also a process group, and has no terminal. No other files are open in it.
         process = subprocess.Popen(
             [SHELL, "-c", text],
-            stdin=told,
+            stdin=stdin_file,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             bufsize=0,
             env=env,
             start_new_session=True,
         )
-    return _until_it_ends(process, stopped, seconds, looks_for_others)
+    return _wait_and_kill_group(process, stopped, seconds, detect_leftovers)
 
 
 def environment(variables: Mapping[str, str]) -> dict[str, str]:
-    """Return the environment of a command: the question, and a few variables of the scheduler."""
-    own = {name: os.environ[name] for name in INHERITED if name in os.environ}
-    given = {
+    """Return a command's environment: the allowed `variables`, and a few of the scheduler's."""
+    inherited = {name: os.environ[name] for name in INHERITED_VARIABLES if name in os.environ}
+    allowed = {
         name: _SHELL_SYNTAX.sub("_", value)
         for name, value in variables.items()
         if _NAME.fullmatch(name)
     }
-    return {**given, "PATH": os.defpath, **own}
+    return {**allowed, "PATH": os.defpath, **inherited}
 
 
-def _until_it_ends(
+def _wait_and_kill_group(
     process: "subprocess.Popen[bytes]",
     stopped: threading.Event,
     seconds: float,
-    looks_for_others: bool,
+    detect_leftovers: bool,
 ) -> Ended:
-    """Wait for its end. Raises TimeoutExpired if it cannot be killed."""
+    """Read the output until the process ends or must be killed. Then kill its process group.
+
+    Raises TimeoutExpired if the process does not end after the kill.
+    """
     assert process.stdout is not None
     with process.stdout as pipe:
         output = b""
-        killed = None
+        why_killed = None
         poll = select.poll()
         poll.register(pipe, select.POLLIN)
         deadline = time.monotonic() + seconds
         try:
             while not _has_ended(process):
                 if stopped.is_set():
-                    killed = "the scheduler is stopping"
+                    why_killed = "the scheduler is stopping"
                     break
                 if time.monotonic() >= deadline:
-                    killed = f"it took longer than {seconds:g} s"
+                    why_killed = f"it took longer than {seconds:g} s"
                     break
                 if poll.poll(POLL_SECONDS * 1000):
-                    piece = os.read(pipe.fileno(), MOST_BYTES)
-                    output = (output + piece)[-MOST_BYTES:]
-                    if not piece:
-                        poll.unregister(pipe)  # it closed its output, but may still run
-            others = looks_for_others and not killed and _group_runs(process.pid)
+                    chunk = os.read(pipe.fileno(), MAX_OUTPUT_BYTES)
+                    output = (output + chunk)[-MAX_OUTPUT_BYTES:]
+                    if not chunk:
+                        poll.unregister(pipe)  # the command closed its output, but may still run
+            has_leftovers = detect_leftovers and not why_killed and _has_other_members(process.pid)
         finally:
             # Until `wait` returns, the process id cannot be reused, nor can the group's.
             os.killpg(process.pid, signal.SIGKILL)
             process.wait(KILLED_SECONDS)
         os.set_blocking(pipe.fileno(), False)
-        output += pipe.read(MOST_BYTES) or b""
-    return Ended(process.returncode, killed, output[-MOST_BYTES:], others)
+        output += pipe.read(MAX_OUTPUT_BYTES) or b""
+    return Ended(process.returncode, why_killed, output[-MAX_OUTPUT_BYTES:], has_leftovers)
 
 
-def _group_runs(group: int) -> bool:
-    for process in filter(str.isdecimal, os.listdir("/proc")):
-        with suppress(OSError):  # it has ended, or is another user's
-            if int(process) != group and os.getpgid(int(process)) == group:
+def _has_other_members(group_id: int) -> bool:
+    """Return whether the process group has a process besides its leader."""
+    for entry in os.listdir("/proc"):
+        if not entry.isdecimal():
+            continue
+        pid = int(entry)
+        with suppress(OSError):  # the process has ended, or is another user's
+            if pid != group_id and os.getpgid(pid) == group_id:
                 return True
     return False
 
 
 def _has_ended(process: "subprocess.Popen[bytes]") -> bool:
-    """Return True if the process has ended, without reaping it."""
+    """Return whether the process has ended, without reaping it."""
     return os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None

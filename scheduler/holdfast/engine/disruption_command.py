@@ -1,4 +1,9 @@
-"""Runs the commands of disruption checks on the scheduler's machine."""
+"""Runs a disruption check that is a shell command, on the scheduler's machine.
+
+A *disruption check* is a service's own test of whether an instance may be stopped now. The command
+gets a JSON description of the planned stop on its standard input. Exit code 0 allows the stop.
+Every other result denies it, and the last line of the output becomes the reason that operators see.
+"""
 
 import json
 import signal
@@ -12,55 +17,62 @@ from holdfast.service.admission.commands import Key, SchedulerCommand
 from holdfast.service.admission.policy import Policy
 from holdfast.service.redact import without_logins
 
-ANSWER_SECONDS = 8.0
-"""Time limit of a command in seconds. The operator's request must be answered within 10 s."""
+TIMEOUT_SECONDS = 8.0
+"""The time limit of a check. An operator's request that waits for it must end within 10 s."""
 
-MOST_OF_A_REASON = 200
+MAX_REASON_LENGTH = 200
+"""Longer reasons are cut to this many characters."""
 
 
-def said_by_command(
-    question: AskDisruption,
+def check_by_command(
+    request: AskDisruption,
     policy: Policy,
     stopped: threading.Event,
-    seconds: float = ANSWER_SECONDS,
+    seconds: float = TIMEOUT_SECONDS,
 ) -> DisruptionAnswered:
-    """Run the command. Yes if it exits with 0 within `seconds`, and before `stopped` is set.
+    """Run the check's command, and return whether it allows the stop.
 
-    Anything else means no. Afterwards no process of its group is left. Never raises for errors of
-    the command or the system.
+    `policy` must allow the command. The command's process group is killed when the command ends,
+    after `seconds`, or when `stopped` is set. An error of the command or the system is returned as
+    a denial, and not raised.
     """
-    asked = json.dumps(question.question).encode()
-    check = SchedulerCommand(Key.DISRUPTION_CHECK, question.check.command)
+    stdin = json.dumps(request.question).encode()
+    check = SchedulerCommand(Key.DISRUPTION_CHECK, request.check.command)
     try:
-        ended = command.run(check, policy, question.variables, stopped, seconds, asked)
-    except command.NotAllowed as error:  # not shortened: it ends with what to type
-        return DisruptionAnswered(question.id, question.service, False, f"its command {error}")
+        result = command.run(check, policy, request.variables, stopped, seconds, stdin)
+    except command.NotAllowed as error:
+        reason = f"its command {error}"  # not shortened, because it ends with the remedy
+        return DisruptionAnswered(request.id, request.service, allowed=False, reason=reason)
     except subprocess.TimeoutExpired:
-        return _no(question, "its command was killed but did not end")
+        return _denial(request, "its command was killed but did not end")
     except (OSError, ValueError, subprocess.SubprocessError) as error:
-        return _no(question, f"its command cannot run: {error}")
-    if ended.killed is None and ended.code == 0:
-        return DisruptionAnswered(question.id, question.service, True)
-    lines = ended.output.decode(errors="replace").split("\n")
-    line = next((text.strip() for text in reversed(lines) if text.strip()), "")
-    if ended.killed is not None:
-        how = f"its command was killed: {ended.killed}"
-    elif ended.code < 0:
-        how = f"its command was ended by {_signal(-ended.code)}"
-    elif line:
-        return _no(question, line)
+        return _denial(request, f"its command cannot run: {error}")
+    if result.killed is None and result.code == 0:
+        return DisruptionAnswered(request.id, request.service, allowed=True)
+    return _denial(request, _describe_failure(result))
+
+
+def _describe_failure(result: command.Ended) -> str:
+    """Return the reason for the operator why a command that has run denies the stop."""
+    lines = result.output.decode(errors="replace").split("\n")
+    last_line = next((line.strip() for line in reversed(lines) if line.strip()), "")
+    if result.killed is not None:
+        cause = f"its command was killed: {result.killed}"
+    elif result.code < 0:
+        cause = f"its command was ended by {_signal_name(-result.code)}"
     else:
-        how = f"its command ended with exit code {ended.code} and no output"
-    return _no(question, f"{how}; its last output: {line}" if line else how)
+        return last_line or f"its command ended with exit code {result.code} and no output"
+    return f"{cause}; its last output: {last_line}" if last_line else cause
 
 
-def _signal(number: int) -> str:
+def _signal_name(number: int) -> str:
     try:
         return signal.Signals(number).name
     except ValueError:
         return f"signal {number}"  # a real-time signal
 
 
-def _no(question: AskDisruption, reason: str) -> DisruptionAnswered:
-    shown = without_logins(reason, anywhere=True)[:MOST_OF_A_REASON]
-    return DisruptionAnswered(question.id, question.service, False, shown)
+def _denial(request: AskDisruption, reason: str) -> DisruptionAnswered:
+    """Return a denial whose reason is shortened, and has no credentials in URLs."""
+    safe_reason = without_logins(reason, anywhere=True)[:MAX_REASON_LENGTH]
+    return DisruptionAnswered(request.id, request.service, allowed=False, reason=safe_reason)

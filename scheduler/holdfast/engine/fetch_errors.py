@@ -1,4 +1,10 @@
-"""Reads why a fetch failed, or an executor did not start: only the output of the launch says so."""
+"""Reads from a sandbox why the Mesos fetcher has failed, or why an executor did not start.
+
+The status update of such a launch has no useful reason. Only the `stderr` file in the sandbox has
+it. The scheduler's core requests the reason (`ReadFetchError`), and gets the event
+`FetchErrorRead`. Its text is empty if the reason is unknown. Credentials in URLs are removed from
+the text.
+"""
 
 import re
 from collections.abc import Callable
@@ -13,63 +19,73 @@ from holdfast.mesos.sandbox import Output, OutputWanted
 from holdfast.service.redact import without_logins
 from holdfast_executor.contract.start_command import CANNOT_START
 
-LINES = 100
+STDERR_LINES = 100
+"""How many of the last lines of `stderr` are read."""
+
 _FAILED = re.compile(r"(?m)^(?:cp: (.+)\n)?.*?Failed to fetch '([^']+)': (.+)")
-"""How the fetcher of Mesos ends (fetcher.cpp); the rest of the line is the reason.
+"""The fetcher's last message (fetcher.cpp). Its groups: an error of `cp`, the URI, the reason.
 
-For a file of the agent that is only a status, and the line of `cp` before it has the reason.
+For a file on the agent, that reason is only an exit status. The line of `cp` before it says more.
 """
-_NO_REASON = re.compile(r"[IW](\d{4}|\d{8}) |(\S+Z )?holdfast-executor: |Failed to set .*limit")
-"""Notes of Mesos, with or without a year, and of the executor.
 
-The core has better words for a refused limit.
+_NO_REASON = re.compile(r"[IW](\d{4}|\d{8}) |(\S+Z )?holdfast-executor: |Failed to set .*limit")
+"""Lines that are not reported as the reason why an executor did not start.
+
+These are log lines of Mesos (with or without a year), log lines of the executor, and the message
+about a refused resource limit, which the core explains better.
 """
 
 log = structlog.get_logger("holdfast.engine.fetch_errors")
 
 
 class FetchErrorReader(Asker[ReadFetchError, FetchErrorRead]):
-    """Reads the output of launches by `read`, which raises NoAnswer."""
+    """Reads sandboxes in background threads, and passes each result to `post`."""
 
     def __init__(
         self, read: Callable[[OutputWanted], Output], post: Callable[[FetchErrorRead], None]
     ) -> None:
         super().__init__(post, "fetch-errors")
-        self._read = read
+        self._read_output = read
+        """Reads a sandbox's output through the agent's API. Raises NoAnswer."""
 
     def answer(self, question: ReadFetchError) -> FetchErrorRead:
+        """Read the `stderr` of the failed launch, and return the reason in it."""
         wanted = OutputWanted(
             question.agent_id,
             question.framework_id,
             question.executors,
-            task="",
+            task="",  # the output of the executor, not of a task
             stream="stderr",
-            lines=LINES,
+            lines=STDERR_LINES,
             last=question.failed,
         )
         try:
-            output = self._read(wanted).text
-        except NoAnswer as problem:
-            return self.failed(question, str(problem))
-        text = fetch_error(output) if question.ended_at is None else start_error(output)
+            output = self._read_output(wanted).text
+        except NoAnswer as error:
+            return self.failed(question, str(error))
+        is_about_fetch = question.ended_at is None  # only an executor that ran has an end time
+        text = fetch_error(output) if is_about_fetch else start_error(output)
         return FetchErrorRead(question.pod, question.task_id, text, question.ended_at)
 
     def failed(self, question: ReadFetchError, reason: str) -> FetchErrorRead:
+        """Log why the sandbox could not be read, and return an event without a text."""
         log.info("cannot read why a fetch failed", task=question.task_id, why=reason)
         return FetchErrorRead(question.pod, question.task_id, "")
 
 
 def start_error(output: str) -> str:
-    """Return the line with which an executor that did not start has ended; "" without one."""
-    line = output.strip().rpartition("\n")[2].removeprefix(CANNOT_START)
-    return "" if _NO_REASON.match(line) else without_logins(line, anywhere=True)
+    """Return the last line of an executor that did not start, or "" if that line is no reason."""
+    last_line = output.strip().rpartition("\n")[2].removeprefix(CANNOT_START)
+    if _NO_REASON.match(last_line):
+        return ""
+    return without_logins(last_line, anywhere=True)
 
 
 def fetch_error(output: str) -> str:
-    """Return what the output of a launch says of its last failed fetch; "" without one."""
-    found = _FAILED.findall(output)
-    if not found:
+    """Return a message about the last failed fetch in the output, or "" if there is none."""
+    failures = _FAILED.findall(output)
+    if not failures:
         return ""
-    of_cp, uri, of_fetcher = found[-1]
-    reason = of_cp or of_fetcher
+    cp_error, uri, fetcher_error = failures[-1]
+    reason = cp_error or fetcher_error
     return f"cannot fetch {without_logins(uri)}: {without_logins(reason, anywhere=True)}"

@@ -1,4 +1,9 @@
-"""Passes the master's events to the engine."""
+"""Converts the events of the Mesos master's stream into events for the scheduler's core.
+
+The connection to the master calls one method of `Listener` for each event, in the thread that reads
+the stream. Most methods only queue the event for the main loop. Events after which this scheduler
+must not go on, such as the takeover by another scheduler, shut down the process instead.
+"""
 
 from collections.abc import Callable
 
@@ -16,7 +21,7 @@ log = structlog.get_logger("holdfast")
 
 
 class Listener(EventListener):
-    """Converts the master's events to events of the engine."""
+    """Passes the master's events to the main loop."""
 
     def __init__(
         self,
@@ -25,13 +30,14 @@ class Listener(EventListener):
         end: Callable[[Fatal], None],
         deregisters: Callable[[], bool],
     ) -> None:
-        """`reported` takes the reports of executors, `deregisters` tells whether we are tearing
-        down the framework.
-        """
         self._post = post
-        self._reported = reported
-        self._end = end
-        self._deregisters = deregisters
+        """Queues an event for the core."""
+        self._post_report = reported
+        """Queues an executor's periodic report about its volumes and checks."""
+        self._shut_down = end
+        """Ends the process with an error."""
+        self._is_tearing_down = deregisters
+        """Returns whether this scheduler is removing its framework, at the end of an uninstall."""
 
     def subscribed(self, framework_id: str, master: MasterInfo) -> None:
         self._post(ev.Subscribed(framework_id, master))
@@ -61,30 +67,39 @@ class Listener(EventListener):
         self._post(ev.OperationStatusReceived(status))
 
     def message(self, executor_id: str, data: str) -> None:
+        """Decode an executor's message, and queue it. Log a message of an unknown kind.
+
+        A message is a periodic report, the progress of a long task such as a copy, or a report
+        about a drill, which is a deliberate test of a failure.
+        """
         try:
-            report = decode(data)  # first, because every executor sends one each minute
+            report = decode(data)  # first, because every executor sends a report each minute
         except ValueError as error:
-            if reported := progress.decode(data):
-                self._post(ev.ProgressReported(*reported))
-            elif of_drill := drill.decode_report(data):
-                self._post(ev.DrillReported(executor_id, of_drill))
+            if task_progress := progress.decode(data):
+                self._post(ev.ProgressReported(*task_progress))
+            elif drill_report := drill.decode_report(data):
+                self._post(ev.DrillReported(executor_id, drill_report))
             else:
                 why = str(error)
                 log.warning("ignored the message of an executor", executor=executor_id, why=why)
         else:
-            self._reported(report)
+            self._post_report(report)
 
     def agent_failed(self, agent_id: str, executor_id: str | None, destroyed: bool | None) -> None:
+        """Queue a FAILURE event: the loss of an agent, or the end of the given executor."""
         self._post(ev.AgentFailed(agent_id, executor_id, destroyed))
 
     def failed_over(self, message: str) -> None:
-        self._end(Fatal(message, EXIT_LEADERSHIP_LOST))
+        """Shut down, because another scheduler has subscribed as this framework."""
+        self._shut_down(Fatal(message, EXIT_LEADERSHIP_LOST))
 
     def removed(self, message: str) -> None:
-        if self._deregisters():
+        """Handle the removal of the framework. It is fatal unless this scheduler asked for it."""
+        if self._is_tearing_down():
             self._post(ev.FrameworkRemoved())
         else:
             self.fatal(message)
 
     def fatal(self, message: str) -> None:
-        self._end(Fatal(message, EXIT_REFUSED_BY_MASTER))
+        """Shut down, because the master refuses the framework."""
+        self._shut_down(Fatal(message, EXIT_REFUSED_BY_MASTER))

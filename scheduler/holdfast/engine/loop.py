@@ -1,7 +1,15 @@
-"""The main loop: take events, decide, store, then send.
+"""The scheduler's main loop: take events, let the core decide, store the records, send the calls.
 
-One thread decides, and steps are stored and sent in their order. A crash between any two of these
-is harmless: the next start finds what was stored but not sent, and asks Mesos about it.
+The core is pure. In one *step* it takes events, and returns *effects*: writes to ZooKeeper, calls
+to the Mesos master, replies to operators' commands, requests to other programs, and log lines. It
+also makes a *view*, the immutable snapshot that the API reads.
+
+The main rule is that a step's records are stored before any of its other effects is sent or shown.
+So a crash at any point is harmless: the next scheduler finds the records, and asks Mesos about
+them.
+
+One thread runs all steps. If the core allows it, two more threads store and send a step while the
+next step is already being decided. Steps are always stored and sent in their order.
 """
 
 import time
@@ -9,7 +17,6 @@ from collections.abc import Callable, Iterable, Sequence
 from concurrent import futures
 from concurrent.futures import Executor, Future
 from dataclasses import dataclass, replace
-from functools import partial
 from math import inf
 from typing import Any, Protocol
 
@@ -29,91 +36,104 @@ from holdfast.engine.event_log import EventLog, Kind
 from holdfast.engine.inbox import Inbox
 from holdfast.engine.masked import DefinitionSecrets, without_secrets
 from holdfast.engine.sender import RETRY_SECONDS, SLOW_SECONDS, Master, Outgoing, Sender
-from holdfast.engine.step_log import StepTimes, log_step, told_of
+from holdfast.engine.step_log import StepTimes, log_step, with_service_name
 from holdfast.engine.timer import Timer
 from holdfast.secrets.delivery import Delivery
 from holdfast.state.store import Store, StoreUnavailable, Writes
 from holdfast_executor.contract.report import Report
 
 TICK_SECONDS = 1.0
-BEHIND_TICK_SECONDS = 0.05
-"""So soon after a backlog the core is to know that it is over."""
-AHEAD = 3
-"""While the master owes the answers to so many steps, only an operator's order begins another."""
-DEFERRED_SECONDS = 0.5
-"""So often it does, until it is answered."""
-LAST_CALLS_SECONDS = 1.0
-"""At the end, calls that have not begun by then are left to the next leader."""
+"""Without events, the core gets a step after this time."""
 
-_Action = ef.Reply | ef.Question | ef.RotateAuthority
-"""What a stored step does besides its calls."""
+BACKLOG_TICK_SECONDS = 0.05
+"""The same during a backlog, so that the core soon learns when the backlog has ended."""
+
+MAX_STEPS_AHEAD = 3
+"""While this many steps wait for the master's responses, only a command begins another step."""
+
+DEFERRED_SECONDS = 0.5
+"""In that state, a command that has no reply yet still gets a step at this interval."""
+
+LAST_CALLS_SECONDS = 1.0
+"""When the engine stops, it waits this long for queued calls. The next scheduler repeats them."""
+
+_OtherEffect = ef.Reply | ef.Question | ef.RotateAuthority
+"""The effects that the engine carries out after storing a step, apart from calls to the master."""
 
 log = structlog.get_logger("holdfast.engine.loop")
 
 
 class Scheduler(Protocol):
-    """The core, as the engine uses it: the `FrameworkScheduler`."""
+    """The core, as the engine uses it. `FrameworkScheduler` implements this protocol."""
 
     def step(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]: ...
 
     def view(self, now: float) -> FrameworkView: ...
 
-    def journalled(self) -> Iterable[ef.Journalled | ef.Log]: ...
+    def journalled(self) -> Iterable[ef.Journalled | ef.Log]:
+        """Return the stored commands and decisions, with which the event logs begin."""
+        ...
 
     @property
     def unfinished(self) -> bool:
-        """Return True if the core has more to decide and needs another step at once."""
+        """Return whether the core has more to decide, and needs another step immediately."""
         ...
 
     def wakes_at(self, now: float) -> float:
-        """Return when the core wants a step, after that at `now`; `inf` if a tick will do."""
+        """Return when the core needs a step after the step at `now`. `inf` means the usual tick."""
         ...
 
     @property
     def may_lag(self) -> bool:
-        """Return True if the next step need not wait until the last one is stored and sent."""
+        """Return whether the next step may begin before the last step is stored and sent."""
         ...
 
 
 class Follower(Protocol):
-    """Who tells people what happens. It is asked in each cycle, and must not keep it waiting."""
+    """An observer of all steps, such as the sender of notifications. It must not block."""
 
     def step(self, effects: Sequence[ef.Effect], view: Any, now: float) -> Writes:
-        """Return what is to be stored with the effects; `view` is how all was before them."""
+        """Return writes to store with the step. `view` is the snapshot from before the step."""
         ...
 
     def stored(self) -> None:
-        """What `step` returned is stored."""
+        """Learn that the writes that `step` has returned are stored."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class Threads:
-    """Two executors with one thread each: one waits for ZooKeeper, and one for the master."""
+    """The engine's helper threads. Each executor must have one thread, to keep the order."""
 
     storing: Executor
+    """Commits to ZooKeeper."""
     sending: Executor
+    """Sends calls to the master."""
 
 
 @dataclass(slots=True)
 class _Step:
-    """What the core has decided."""
+    """The input and the output of one step of the core."""
 
     at: float
+    """The core's time in this step."""
     events: Sequence[ev.Event]
     effects: Sequence[ef.Effect]
     writes: Writes
-    commits: bool
+    """The records of the core, of the follower and of encryption keys, for one transaction."""
+    needs_commit: bool
+    """Whether the step needs a transaction. It can need one even without writes."""
     view: FrameworkView
+    """The snapshot after the step. The API gets it once the step is stored."""
     times: StepTimes
 
 
 @dataclass(frozen=True, slots=True)
-class _Unstored:
-    """A step that another thread is storing.
+class _UnstoredStep:
+    """A step that the storing thread is committing.
 
     Without that thread, the engine waits for ZooKeeper during 23 % of the time in which it places
-    3,000 instances. The thread can win that time back only if ZooKeeper has a core of its own.
+    3,000 instances. The thread can win that time back only if ZooKeeper has a CPU of its own.
     """
 
     step: _Step
@@ -121,7 +141,7 @@ class _Unstored:
 
 
 class Engine:
-    """Runs the core of a framework with a store and a master."""
+    """Runs the core of a framework, with a store for its records and a Mesos master."""
 
     def __init__(
         self,
@@ -137,91 +157,113 @@ class Engine:
         follower: Follower | None = None,
         seal: Callable[[], bool] = bool,
     ) -> None:
-        """`ask` sends a question without waiting; its answer is posted as an event. `seal` is
-        called between a step and its commit, and tells whether the store needs a commit even
-        without records.
+        """The core's time starts at the wall `clock`, and continues with the monotonic `steady`.
 
-        `clock` can be adjusted, `steady` only increases; both are in seconds. The core's time
-        starts at `clock` and continues with `steady`. Otherwise a clock set back would delay
-        everything until it has caught up, and a clock set forward would end time-outs early.
+        Otherwise a clock that is set back would delay all timers, and a clock that is set forward
+        would end timeouts early.
         """
         self._core = core
         self._store = store
         self._master = master
         self._seal = seal
+        """Is called between a step and its commit. It lets the store mark the records as current
+        for a standby, and returns whether that needs a commit even without writes."""
         self._threads: Threads | None = None
-        self._unstored: _Unstored | None = None
+        """None means that the engine's thread stores and sends everything itself."""
+        self._unstored: _UnstoredStep | None = None
         self._new_id = new_id
-        self._ask = ask
+        self._start_request = ask
+        """Starts a request to another program. The response is posted as an event."""
         self._delivery = delivery or Delivery(None, None)
+        """Has the values of secrets, certificates and keys, which the core never sees."""
         self._follower = follower
         self._shortage = Shortage()
-        self._needs: tuple[object, Needs] = None, Needs()
-        self._steady = steady
-        self._began = clock() - steady()
-        self._pause = pause
+        """The state of the secrets, such as the missing ones, that the core got last."""
+        self._secret_needs: tuple[object, Needs] = None, Needs()
+        """A cache: the view's `definitions`, and the secrets that those definitions need."""
+        self._monotonic = steady
+        self._clock_offset = clock() - steady()
+        self._sleep = pause
         self._inbox = Inbox()
-        self._sender = Sender(master, self._delivery, self.now, self._answered)
+        self._sender = Sender(master, self._delivery, self.now, self._on_step_sent)
         self._answers: dict[str, Future[ef.Reply]] = {}
-        self._stepping: set[str] = set()
-        self._deferred: set[str] = set()
+        """The futures of the commands that have no reply yet, by command id."""
+        self._commands_in_step: set[str] = set()
+        """The ids of the commands that the running step may carry out."""
+        self._deferred_commands: set[str] = set()
+        """The ids of the commands that the core has received, but not replied to."""
         self._now = clock()
+        """The core's time in the latest step."""
         self._backlog = Backlog()
-        self._unshown_since: float | None = None
+        self._unpublished_since: float | None = None
+        """The time of the oldest step that `view` does not show yet, or None."""
         self.offers_timer = Timer()
+        """The durations of the steps that had offers, for the metrics."""
         self.events = EventLog()
-        self._events_of: dict[str, EventLog] = {}
+        """The recent commands and decisions of all services, for the API."""
+        self._event_logs_by_service: dict[str, EventLog] = {}
         for entry in core.journalled():
-            self._publish(entry, self._now)
+            self._add_to_event_logs(entry, self._now)
         self._definition_secrets = DefinitionSecrets()
-        self.view = self._viewed()
+        self.view = self._make_view()
+        """The snapshot after the last stored step. Other threads read it."""
 
-    # -- from other threads -------------------------------------------------------------------
+    # -- for other threads --------------------------------------------------------------------
 
     def post(self, event: ev.Event) -> None:
-        """Queue an event. Thread-safe."""
+        """Queue an event without blocking."""
         self._inbox.post(event)
 
     def from_master(self, event: ev.Event) -> None:
-        """Queue an event of the master's stream. Waits while the next step has enough of them."""
+        """Queue an event of the master's stream. Block while the next step has enough events."""
         if isinstance(event, ev.Disconnected):
-            self._sender.subscription_ended()
+            self._sender.on_subscription_ended()
         self._inbox.from_master(event)
 
     def reported(self, report: Report) -> None:
-        """The same for an executor's report, which begins no step by itself."""
+        """Queue an executor's periodic report, which begins no step by itself. This may block."""
         self._inbox.reported(report)
 
     def command(self, command: od.Command) -> "Future[ef.Reply]":
-        """Queue an operator's command. The future gets its answer after its records are stored."""
-        return self.order(lambda id_: replace(command, id=id_))
+        """Queue an operator's command. The future gets the reply once the records are stored."""
+        return self.order(lambda command_id: replace(command, id=command_id))
 
     def order(self, make: Callable[[str], od.Order]) -> "Future[ef.Reply]":
-        """Queue the command that `make` builds from an id. The future gets its answer after its
-        records are stored.
+        """Queue the command that `make` builds from a new id, and return the future of its reply.
+
+        The API calls this method directly for commands that are no `Command`, such as updates.
         """
-        id_ = self._new_id()
+        command_id = self._new_id()
         future: Future[ef.Reply] = Future()
-        self._answers[id_] = future
-        self.post(make(id_))
+        self._answers[command_id] = future
+        self.post(make(command_id))
         return future
 
     def events_of(self, service: str) -> EventLog:
-        """Return recent events of one service. Thread-safe."""
-        return self._events_of.get(service) or self._events_of.setdefault(service, EventLog())
+        """Return the log of one service's recent commands and decisions."""
+        logs = self._event_logs_by_service
+        return logs.get(service) or logs.setdefault(service, EventLog())
 
     def behind_since(self) -> float | None:
-        """Return since when `view` may lack what the master has told: in a backlog, while a step is
-        not stored yet, or while its calls have no answer. Thread-safe."""
-        times = (self._backlog.since, self._unshown_since, *self._sender.unanswered())
+        """Return since when `view` may be outdated, or None if it is current.
+
+        It may be outdated during a backlog, while a step is not stored, and while the calls of a
+        step have no response.
+        """
+        times = (self._backlog.since, self._unpublished_since, *self._sender.waiting_since())
         return min((at for at in times if at is not None and at < inf), default=None)
 
+    def now(self) -> float:
+        """Return the core's time, in seconds since the epoch."""
+        return self._clock_offset + self._monotonic()
+
     def stop(self) -> None:
-        """Let `run` return after the current cycle; tasks keep running."""
+        """Let `run` return after the current cycle. Tasks keep running."""
         self._inbox.close()
 
-    def _answered(self, went_well: bool) -> None:
-        if went_well:
+    def _on_step_sent(self, succeeded: bool) -> None:
+        """Wake the loop, which may be waiting for the master. A failure needs a step."""
+        if succeeded:
             self._inbox.wake()
         else:
             self.post(ev.Tick())
@@ -229,9 +271,10 @@ class Engine:
     # -- the loop -----------------------------------------------------------------------------
 
     def run(self, threads: Threads | None = None) -> None:
-        """Run cycles until stopped. An error of the store ends the loop: the scheduler must not act
-        any more. With `threads`, a step is stored and sent while later ones are decided, where the
-        core allows that.
+        """Run cycles until `stop` is called.
+
+        An error of the store is raised and ends the loop, because the scheduler must not act any
+        more. With `threads`, storing and sending overlap with later steps if the core allows that.
         """
         self._threads = threads
         try:
@@ -244,240 +287,289 @@ class Engine:
                 self.cycle(batch)
         finally:
             self._inbox.close()
-            self._sender.abandon()
-            if self._unstored is not None:  # after an error: nobody else may use the store now
+            self._sender.cancel_queued()
+            if self._unstored is not None:  # after an error, the storing thread may still be busy
                 futures.wait([self._unstored.commit])
-            for id_, future in list(self._answers.items()):
-                if id_ not in self._stepping:  # the command was not taken up, and never will be
+            for command_id, future in list(self._answers.items()):
+                # A command of an interrupted step may have been stored. The others never will be.
+                if command_id not in self._commands_in_step:
                     future.cancel()
 
     def _batch(self) -> list[ev.Event] | None:
-        """Return all queued events; after a second without any, a tick.
+        """Wait for the events of the next step. Return a tick if none come, and None after `stop`.
 
-        Does not wait while the core needs another step. Failed calls are repeated after a delay,
-        which grows while no other call succeeds: a master that accepts no calls must not be
-        flooded.
+        After a failed call, the wait grows for as long as no call succeeds. The next step repeats
+        the call, and a master that accepts no calls must not be flooded.
         """
-        sender = self._sender
-        if len(sender.unanswered()) >= AHEAD:
-            self._await_store()
-            seconds = DEFERRED_SECONDS if self._deferred else None
-            self._inbox.await_order(seconds, unless=lambda: len(sender.unanswered()) < AHEAD)
-        wait = TICK_SECONDS if self._backlog.since is None else BEHIND_TICK_SECONDS
-        wait = 0.0 if self._core.unfinished or self._unstored else wait
-        wait = min(wait, max(0.0, self._core.wakes_at(self._now) - self.now()))
-        if sender.failed:
+        self._wait_for_busy_master()
+        timeout = self._seconds_until_next_step()
+        if self._sender.failed:
             self.finish()
-            wait = sender.patience.next()
-        batch = self._inbox.take(min(wait, TICK_SECONDS) if self._deferred else wait)
-        return None if self._inbox.closed else batch or [ev.Tick()]
+            timeout = self._sender.retry_backoff.next()
+        if self._deferred_commands:
+            timeout = min(timeout, TICK_SECONDS)
+        events = self._inbox.take(timeout)
+        if self._inbox.closed:
+            return None
+        return events or [ev.Tick()]
 
-    def _delayed_since(self) -> float | None:
-        """Return since when events of the master, or calls to it, seem to be waiting."""
-        now, silence = self._now, self._master.silence()
-        times = (
-            self._sender.take_slow(now),
-            now - silence if silence >= SLOW_SECONDS else None,
-            now - 2 * BACKLOG_SECONDS if self._sender.has_untold_end else None,
-            now if self._inbox.was_full or self._master.has_unread() else None,
-        )
-        return min((at for at in times if at is not None), default=None)
+    def _wait_for_busy_master(self) -> None:
+        """Wait while too many steps have no response from the master, unless a command arrives."""
 
-    def _viewed(self) -> FrameworkView:
-        view = self._core.view(self._now)
-        self._definition_secrets.note(view)
-        return view
+        def may_continue() -> bool:
+            return len(self._sender.waiting_since()) < MAX_STEPS_AHEAD
+
+        if not may_continue():
+            self._await_store()
+            timeout = DEFERRED_SECONDS if self._deferred_commands else None
+            self._inbox.wait_for_command(timeout, unless=may_continue)
+
+    def _seconds_until_next_step(self) -> float:
+        """Return how long the loop may wait for events."""
+        if self._core.unfinished or self._unstored:
+            seconds = 0.0
+        elif self._backlog.since is None:
+            seconds = TICK_SECONDS
+        else:
+            seconds = BACKLOG_TICK_SECONDS
+        until_core_timer = max(0.0, self._core.wakes_at(self._now) - self.now())
+        return min(seconds, until_core_timer)
 
     def cycle(self, events: Iterable[ev.Event]) -> None:
         """Run one step of the core, store its records, then send its calls and acknowledgements.
 
-        Within `run` it may return before that is done: see `finish`.
+        With helper threads, this may return before the storing and sending end: see `finish`.
         """
         times = StepTimes()
-        taken = list(self._look_for_secrets())
-        told = (*self._take_reports(), *events)
-        taken += (without_secrets(event, self._delivery.masked) for event in told)
+        step_events = self._gather_events(events)
         with times.waiting():
-            if not may_pass(taken, self._sender.asks_for_all):
+            # The meaning of some events depends on whether earlier calls have reached the master.
+            if not may_pass(step_events, self._sender.has_implicit_reconciliation):
                 self.finish()
-            self._sender.collect(leave=MOST_LAGGING - 1)
-        failed = self._sender.take_failed()
-        taken[:0] = failed
-        self._sender.told(taken)
-        self._stepping = {event.id for event in taken if isinstance(event, od.Order)}
-        self._stepping |= self._deferred  # each step can complete orders
+            self._sender.collect(max_pending=MOST_LAGGING - 1)
+        call_results = self._sender.take_failed()
+        step_events[:0] = call_results
+        self._sender.on_events_for_core(step_events)
+        self._commands_in_step = {event.id for event in step_events if isinstance(event, od.Order)}
+        self._commands_in_step |= self._deferred_commands  # any step may complete them
         self._now = self.now()
-        self._unshown_since = self._unshown_since or self._now
-        taken[:0] = self._backlog.step(self._delayed_since(), self._now)
-        effects = self._core.step(taken, self._now)
+        self._unpublished_since = self._unpublished_since or self._now
+        step_events[:0] = self._backlog.update(self._delayed_since(), self._now)
+
+        effects = self._core.step(step_events, self._now)
+
         with times.waiting():
             self._await_store()
-        writes = [*self._delivery.keyring.take(effects)]  # first, should there be many
-        repeats = failed and not any(isinstance(event, ev.Subscribed) for event in taken)
-        is_plain = not writes and not repeats
-        writes += [(e.path, e.data) for e in effects if isinstance(e, ef.Write)]
+        writes = [*self._delivery.keyring.take(effects)]  # first, in case of very many writes
+        # A step that stores keys, or may repeat failed calls, must not overlap with other steps.
+        may_repeat_calls = call_results and not any(
+            isinstance(event, ev.Subscribed) for event in step_events
+        )
+        may_overlap = not writes and not may_repeat_calls
+        writes += [(effect.path, effect.data) for effect in effects if isinstance(effect, ef.Write)]
         if self._follower:
             writes += self._follower.step(effects, self.view, self._now)
-        commits = self._seal() or bool(writes)
-        step = _Step(self._now, taken, effects, writes, commits, self._viewed(), times)
+        needs_commit = self._seal() or bool(writes)
+        view = self._make_view()
+        step = _Step(self._now, step_events, effects, writes, needs_commit, view, times)
         with times.waiting():
-            if self._threads is not None and is_plain and self._core.may_lag:
+            if self._threads is not None and may_overlap and self._core.may_lag:
                 self._hand_over(step, self._threads)
             else:
                 self._store_and_send(step)
         times.stop()
-        self._deferred = {id_ for id_ in self._stepping if id_ in self._answers}
-        self._stepping = set()
+        self._deferred_commands = {id_ for id_ in self._commands_in_step if id_ in self._answers}
+        self._commands_in_step = set()
         if self._unstored is None:
             self._log(step)
 
     def finish(self) -> None:
-        """Wait until all steps are stored and sent, except for a lone question for an echo. Raises
-        what the store has raised."""
+        """Wait until all steps are stored and sent. Raises the error of a failed commit.
+
+        A step that only requests an echo (see `sender.py`) is not waited for.
+        """
         self._await_store()
-        self._sender.collect(leave=0)
+        self._sender.collect(max_pending=0)
 
-    def _store_and_send(self, step: _Step) -> None:
-        self.finish()
-        if step.commits:
-            self._commit(step.writes)
-        if any(isinstance(effect, ef.Wipe) for effect in step.effects):
-            self._patiently(self._store.wipe)
-        self._show(step)
-        self._send(step.effects)
+    # -- the input of a step ------------------------------------------------------------------
 
-    def _hand_over(self, step: _Step, threads: Threads) -> None:
-        """The same without waiting for the master; if the next step comes at once, and nobody waits
-        for an answer, also without waiting for ZooKeeper."""
-        calls: list[Outgoing] = [each for each in step.effects if isinstance(each, ef.CALL_TYPES)]
-        calls += [each for each in step.effects if isinstance(each, ef.Ack)]
-        others = [each for each in step.effects if isinstance(each, _Action)]
-        if step.commits and step.effects and not others and self._has_more():
-            commit = threads.storing.submit(self._commit, step.writes)
-            self._unstored = _Unstored(step, commit)
-            self._sender.queue(threads.sending, calls, commit)
-            return
-        if step.commits:
-            self._commit(step.writes)
-        self._show(step)
-        self._sender.queue(threads.sending, calls)
-        for effect in others:
-            self._carry_out(effect)
+    def _gather_events(self, events: Iterable[ev.Event]) -> list[ev.Event]:
+        """Return changes of secrets, the executors' reports, and `events`, with secrets masked."""
+        gathered = list(self._check_secrets())
+        unmasked = (*self._take_reports(), *events)
+        gathered += (without_secrets(event, self._delivery.masked) for event in unmasked)
+        return gathered
 
-    def _has_more(self) -> bool:
-        return self._core.unfinished or self._inbox.has_events or self._master.has_unread()
-
-    def _await_store(self) -> None:
-        if (unstored := self._unstored) is not None:
-            self._unstored = None
-            unstored.commit.result()
-            self._show(unstored.step)
-            self._log(unstored.step)
-
-    def _show(self, step: _Step) -> None:
-        """Its records are stored."""
-        self._delivery.keyring.stored()
-        if self._follower:
-            self._follower.stored()
-        self.view = step.view
-        self._unshown_since = self._now if self._now > step.at else None
-        for effect in step.effects:
-            self._publish(effect, step.at)
-
-    def _log(self, step: _Step) -> None:
-        if any(isinstance(event, ev.OffersReceived) for event in step.events):
-            self.offers_timer.note(step.times.seconds, step.at)
-        log_step(
-            step.effects,
-            events=len(step.events),
-            writes=len(step.writes),
-            times=step.times,
-            named=len(self.view.services) != 1,
-        )
-
-    def now(self) -> float:
-        """Return the core's time. Thread-safe."""
-        return self._began + self._steady()
-
-    def _look_for_secrets(self) -> Iterable[ev.Event]:
-        """Tell the core if a secret, or the list of missing ones, has changed."""
-        known, needed = self._needs
-        if known is not self.view.definitions:
+    def _check_secrets(self) -> Iterable[ev.Event]:
+        """Yield an event if a secret, or the list of missing secrets, has changed."""
+        definitions, needed = self._secret_needs
+        if definitions is not self.view.definitions:
             specs = [spec for view in self.view.services.values() for spec in view.configs.values()]
-            self._needs = self.view.definitions, (needed := needs(specs))
+            needed = needs(specs)
+            self._secret_needs = self.view.definitions, needed
         shortage = self._delivery.shortage(needed, self.now())
         if shortage != self._shortage:
             self._shortage = shortage
             yield ev.ShortageChanged(shortage)
 
     def _take_reports(self) -> Iterable[ev.Event]:
-        """Yield all that executors have reported since the last cycle."""
+        """Merge the executors' reports since the last cycle into at most two events."""
         reports = self._inbox.take_reports()
-        use = {id_: each for report in reports for id_, each in report.use.items()}
-        states = {id_: each for report in reports for id_, each in report.volumes.items()}
-        if use or states:
-            yield ev.VolumesMeasured(use, states)
-        if checks := {id_: each for report in reports for id_, each in report.checks.items()}:
-            yield ev.ChecksReported(checks)
+        volume_use = {id_: use for report in reports for id_, use in report.use.items()}
+        volume_states = {id_: state for report in reports for id_, state in report.volumes.items()}
+        if volume_use or volume_states:
+            yield ev.VolumesMeasured(volume_use, volume_states)
+        task_checks = {id_: checks for report in reports for id_, checks in report.checks.items()}
+        if task_checks:
+            yield ev.ChecksReported(task_checks)
+
+    def _delayed_since(self) -> float | None:
+        """Return since when events of the master, or calls to it, seem to be delayed, or None."""
+        now = self._now
+        silent_seconds = self._master.silence()
+        times = (
+            self._sender.take_slow_since(now),
+            now - silent_seconds if silent_seconds >= SLOW_SECONDS else None,
+            # A disconnection that the core has not received yet counts as a long backlog.
+            now - 2 * BACKLOG_SECONDS if self._sender.has_unreported_disconnection else None,
+            now if self._inbox.was_full or self._master.has_unread() else None,
+        )
+        return min((at for at in times if at is not None), default=None)
+
+    # -- storing ------------------------------------------------------------------------------
+
+    def _store_and_send(self, step: _Step) -> None:
+        """Finish all earlier steps, and then store and send this step in the engine's thread."""
+        self.finish()
+        if step.needs_commit:
+            self._commit(step.writes)
+        if any(isinstance(effect, ef.Wipe) for effect in step.effects):
+            self._retry_while_unavailable(self._store.wipe)
+        self._publish(step)
+        self._send(step.effects)
+
+    def _hand_over(self, step: _Step, threads: Threads) -> None:
+        """Store the step, and queue its calls for the sending thread.
+
+        The storing thread commits the step if more work waits, and if the step has no reply or
+        request that must follow the commit.
+        """
+        effects = step.effects
+        calls: list[Outgoing] = [effect for effect in effects if isinstance(effect, ef.CALL_TYPES)]
+        calls += [effect for effect in effects if isinstance(effect, ef.Ack)]
+        other_effects = [effect for effect in effects if isinstance(effect, _OtherEffect)]
+        if step.needs_commit and effects and not other_effects and self._has_more_work():
+            commit = threads.storing.submit(self._commit, step.writes)
+            self._unstored = _UnstoredStep(step, commit)
+            self._sender.queue(threads.sending, calls, commit)
+            return
+        if step.needs_commit:
+            self._commit(step.writes)
+        self._publish(step)
+        self._sender.queue(threads.sending, calls)
+        for effect in other_effects:
+            self._carry_out(effect)
+
+    def _has_more_work(self) -> bool:
+        return self._core.unfinished or self._inbox.has_events or self._master.has_unread()
+
+    def _await_store(self) -> None:
+        """Wait for the storing thread, if it has a step. Then publish and log that step."""
+        unstored = self._unstored
+        if unstored is not None:
+            self._unstored = None
+            unstored.commit.result()
+            self._publish(unstored.step)
+            self._log(unstored.step)
 
     def _commit(self, writes: Writes) -> None:
-        """Store records before anything is sent."""
-        self._patiently(lambda: self._store.commit(writes))
+        """Store the writes in one transaction. The storing thread calls this method too."""
+        self._retry_while_unavailable(lambda: self._store.commit(writes))
 
-    def _patiently(self, change: Callable[[], None]) -> None:
-        """Write to the store. While it is unavailable, scheduling is paused."""
-        told = False
+    def _retry_while_unavailable(self, change_store: Callable[[], None]) -> None:
+        """Repeat a change of the store until it succeeds. Scheduling is paused meanwhile."""
+        has_warned = False
         while True:
             try:
-                change()
+                change_store()
             except StoreUnavailable as error:
                 if self._inbox.closed:
-                    raise  # nothing of this cycle was stored or sent
-                if not told:
+                    raise  # the engine is stopping, and nothing of this step was stored or sent
+                if not has_warned:
                     log.warning(
                         "ZooKeeper is unavailable: scheduling is paused, tasks keep running",
                         reason=str(error),
                     )
-                    told = True
-                self._pause(RETRY_SECONDS)
+                    has_warned = True
+                self._sleep(RETRY_SECONDS)
             else:
-                if told:
+                if has_warned:
                     log.info("ZooKeeper is available again: scheduling continues")
                 return
 
-    def _publish(self, effect: ef.Effect, now: float) -> None:
+    # -- the output of a stored step ----------------------------------------------------------
+
+    def _make_view(self) -> FrameworkView:
+        view = self._core.view(self._now)
+        self._definition_secrets.update(view)
+        return view
+
+    def _publish(self, step: _Step) -> None:
+        """Make a stored step visible to the keyring, the follower and the API."""
+        self._delivery.keyring.stored()
+        if self._follower:
+            self._follower.stored()
+        self.view = step.view
+        has_later_step = self._now > step.at
+        self._unpublished_since = self._now if has_later_step else None
+        for effect in step.effects:
+            self._add_to_event_logs(effect, step.at)
+
+    def _add_to_event_logs(self, effect: ef.Effect, now: float) -> None:
+        """Add a decision or a command to the framework's log, and to the log of its service."""
         match effect:
             case ef.Log(text, service, at=at):
-                self.events.append(Kind.DECISION, at or now, told_of(service, text))
+                self.events.append(Kind.DECISION, at or now, with_service_name(service, text))
                 if service:
                     self.events_of(service).append(Kind.DECISION, at or now, text)
             case ef.Journalled(at, by, what, status, text, service):
-                told = partial(
-                    EventLog.append, kind=Kind.COMMAND, at=at, by=by, what=what, status=status
-                )
-                told(self.events, text=told_of(service, text))
+                named_text = with_service_name(service, text)
+                self.events.append(Kind.COMMAND, at, named_text, by=by, what=what, status=status)
                 if service:
-                    told(self.events_of(service), text=text)
+                    service_log = self.events_of(service)
+                    service_log.append(Kind.COMMAND, at, text, by=by, what=what, status=status)
             case _:
                 pass
 
+    def _log(self, step: _Step) -> None:
+        if any(isinstance(event, ev.OffersReceived) for event in step.events):
+            self.offers_timer.note(step.times.seconds, step.at)
+        log_step(
+            step.effects,
+            event_count=len(step.events),
+            write_count=len(step.writes),
+            times=step.times,
+            name_services=len(self.view.services) != 1,
+        )
+
     def _send(self, effects: Sequence[ef.Effect]) -> None:
-        """Carry the effects out in their order, acknowledgements last."""
-        waiting: list[Outgoing] = []
+        """Carry out the effects in their order, and send the acknowledgements last."""
+        calls: list[Outgoing] = []
         for effect in effects:
             if isinstance(effect, ef.CALL_TYPES):
-                waiting.append(effect)
-            elif isinstance(effect, _Action):
-                self._sender.send(waiting)
-                waiting = []
+                calls.append(effect)
+            elif isinstance(effect, _OtherEffect):
+                self._sender.send(calls)
+                calls = []
                 self._carry_out(effect)
-        waiting += (each for each in effects if isinstance(each, ef.Ack))
-        if self._threads is not None and all(map(asks_for_echo, waiting)):
-            self._sender.queue(self._threads.sending, waiting)  # or it would wait for a hung master
+        calls += (effect for effect in effects if isinstance(effect, ef.Ack))
+        if self._threads is not None and all(map(asks_for_echo, calls)):
+            # An echo tests whether the master responds, so the engine must not wait for the call.
+            self._sender.queue(self._threads.sending, calls)
         else:
-            self._sender.send(waiting)
+            self._sender.send(calls)
 
-    def _carry_out(self, effect: _Action) -> None:
+    def _carry_out(self, effect: _OtherEffect) -> None:
         match effect:
             case ef.RotateAuthority(signer):
                 self._delivery.rotate(
@@ -488,4 +580,4 @@ class Engine:
                 if future is not None:
                     future.set_result(effect)
             case _:
-                self._ask(effect)
+                self._start_request(effect)

@@ -1,4 +1,8 @@
-"""Turns the calls of the core into messages for the master."""
+"""Turns the calls that the scheduler's core has decided into messages for the Mesos master.
+
+The core describes each call as a small dataclass, an *effect*. The sender converts the effect just
+before sending it.
+"""
 
 from typing import Any
 
@@ -8,7 +12,7 @@ from holdfast_executor.contract.drill import encode_order
 
 
 def message_of(effect: ef.Worded | ef.Ack) -> dict[str, Any]:
-    """Return the v1 call for an effect."""
+    """Return the JSON body of the call in Mesos' v1 scheduler API."""
     match effect:
         case ef.Accept(offer_ids, operations, refuse_seconds):
             return calls.accept(offer_ids, operations, refuse_seconds)
@@ -24,8 +28,8 @@ def message_of(effect: ef.Worded | ef.Ack) -> dict[str, Any]:
             return calls.revive(roles)
         case ef.Kill(task_id, agent_id):
             return calls.kill(task_id, agent_id)
-        case ef.TellExecutor(agent_id, executor_id, order):
-            return calls.message(agent_id, executor_id, encode_order(order))
+        case ef.TellExecutor(agent_id, executor_id, drill_instruction):
+            return calls.message(agent_id, executor_id, encode_order(drill_instruction))
         case ef.Teardown():
             return calls.teardown()
         case ef.Reconcile(tasks):

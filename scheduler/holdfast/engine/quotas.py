@@ -1,4 +1,8 @@
-"""Asks the leading master for the quotas of roles (`/roles`).
+"""Reads the quotas of roles from the leading Mesos master (`/roles`).
+
+Mesos makes no offers beyond a role's quota limit, and does not say so. When instances wait for
+offers, the scheduler's core requests the quotas (`AskQuotas`) to explain the wait. It gets them as
+an event. After an error that event has no quotas, so all roles count as unlimited.
 
 https://mesos.apache.org/documentation/latest/endpoints/master/roles/
 """
@@ -17,13 +21,17 @@ from holdfast.mesos.messages import Quota
 from holdfast.mesos.service_account import LoginRefused
 from holdfast.mesos.stream import connection_problem
 
-ANSWER_SECONDS = 20.0
+TIMEOUT_SECONDS = 20.0
+"""The timeout of the HTTP request."""
+
+_RESOURCE_NAMES = ("cpus", "mem", "disk", "gpus")
+"""The resources whose quotas matter to the scheduler."""
 
 log = structlog.get_logger("holdfast.engine.quotas")
 
 
 class QuotaAsker(Asker[AskQuotas, QuotasTold]):
-    """Asks for quotas; roles without an answer count as unlimited."""
+    """Reads the quotas in a background thread, and passes the result to `post`."""
 
     def __init__(
         self,
@@ -33,17 +41,20 @@ class QuotaAsker(Asker[AskQuotas, QuotasTold]):
     ) -> None:
         super().__init__(post, "quotas")
         self._access = access
+        """Makes HTTP sessions with the credentials and TLS settings for the master."""
         self._master_url = master_url
+        """Returns the URL of the leading master, or None without a connection."""
 
     def answer(self, question: AskQuotas) -> QuotasTold:
+        """Request the quotas, and return the event for the core."""
         url = self._master_url()
         if url is None:
             return QuotasTold({})
         try:
             with self._access.session(url) as session:
-                answer = session.get(f"{url}/roles", timeout=ANSWER_SECONDS)
-            answer.raise_for_status()
-            return QuotasTold(parse_quotas(answer.json()))
+                response = session.get(f"{url}/roles", timeout=TIMEOUT_SECONDS)
+            response.raise_for_status()
+            return QuotasTold(parse_quotas(response.json()))
         except LoginRefused as error:
             why = str(error)
         except requests.JSONDecodeError:
@@ -57,22 +68,22 @@ class QuotaAsker(Asker[AskQuotas, QuotasTold]):
         return self.failed(question, why)
 
     def failed(self, question: AskQuotas, reason: str) -> QuotasTold:
+        """Log the error, and return an event without quotas."""
         log.warning("cannot read the quotas of roles from the Mesos master", why=reason)
         return QuotasTold({})
 
 
 def parse_quotas(body: Any) -> Mapping[str, Quota]:
-    """Return the quotas with limits, by role. Raises KeyError, TypeError or ValueError."""
-    found = {}
+    """Return by role the quotas that have limits. Raises KeyError, TypeError or ValueError."""
+    quotas = {}
     for role in body["roles"]:
         quota = role.get("quota", {})
-        limits, consumed = (
-            {name: float(amount) for name, amount in quota.get(key, {}).items() if name in _SCALARS}
-            for key in ("limit", "consumed")
-        )
+        limits = _parse_amounts(quota.get("limit", {}))
+        consumed = _parse_amounts(quota.get("consumed", {}))
         if limits:
-            found[role["name"]] = Quota(limits, consumed)
-    return found
+            quotas[role["name"]] = Quota(limits, consumed)
+    return quotas
 
 
-_SCALARS = ("cpus", "mem", "disk", "gpus")
+def _parse_amounts(amounts: Any) -> dict[str, float]:
+    return {name: float(amount) for name, amount in amounts.items() if name in _RESOURCE_NAMES}

@@ -1,6 +1,12 @@
-"""Sends the calls of each step to the master, in their order, and collects those that fail.
+"""Sends the calls of the core's steps to the Mesos master, in order, and collects the failures.
 
-A master answers nothing while it makes thousands of offers. So another thread can wait for it.
+A *step* is one round of decisions by the scheduler's core. The engine stores the step's records,
+and then passes its calls to `Sender`. A master responds to nothing while it makes thousands of
+offers. So there are two ways to send: `send` blocks, and `queue` leaves the calls to a sending
+thread. With `queue`, the core may decide further steps before it learns that a call has failed.
+
+An *echo* is the master's answer to the reconciliation of a made-up task. The core requests one to
+learn that it has all earlier status updates. No step depends on whether that request was delivered.
 """
 
 import time
@@ -27,33 +33,42 @@ from holdfast.secrets.delivery import Delivery
 from holdfast.secrets.store import Unavailable
 
 RETRY_SECONDS = 0.2
-MOST_RETRY_SECONDS = 5.0
+"""The first delay before a failed call is repeated."""
+
+MAX_RETRY_SECONDS = 5.0
+"""The longest such delay."""
+
 SLOW_SECONDS = 0.25
-"""The master is slow when the calls of a step have no answer for so long."""
+"""The master counts as slow when the calls of a step have no response for this long."""
 
 log = structlog.get_logger("holdfast.engine.loop")
 
 Outgoing = ef.Call | ef.Ack
+"""A call or an acknowledgement, as the core has decided it."""
+
 Prepared = Callable[[], CallResult]
-"""Sends one call, whose message the connection makes."""
-_Filled = list[tuple[Outgoing, ef.Worded | ef.Ack | Prepared]]
-"""Each call, and what is sent for it. That has secrets: never store or show it."""
-_Results = list[tuple[Outgoing, CallResult]]
+"""A function that sends one call whose message only the connection can build."""
+
+_Payload = ef.Worded | ef.Ack | Prepared
+"""The form in which a call is sent. It may contain secrets: never store or show it."""
+
+_CallsWithPayloads = list[tuple[Outgoing, _Payload]]
+_CallsWithResults = list[tuple[Outgoing, CallResult]]
 
 
 class Master(Protocol):
-    """The Mesos master, as the engine uses it: the `SchedulerConnection`."""
+    """The Mesos master, as the engine uses it. `SchedulerConnection` implements this protocol."""
 
     def call_all(self, messages: Sequence[Mapping[str, Any]]) -> Iterable[CallResult]:
         """Send the calls in their order, and return a result for each."""
         ...
 
     def teardown(self) -> CallResult:
-        """End the framework. Once this is SENT, the master sends nothing more."""
+        """End the framework. After the outcome SENT, the master sends nothing more."""
         ...
 
     def framework_update(self) -> Prepared:
-        """Return what sends the roles that the framework has at this moment."""
+        """Return a function that sends UPDATE_FRAMEWORK with the framework's present roles."""
         ...
 
     def has_unread(self) -> bool:
@@ -61,194 +76,247 @@ class Master(Protocol):
         ...
 
     def silence(self) -> float:
-        """Return for how many seconds the master may have kept news back."""
+        """Return for how many seconds the master may have held back events."""
         ...
 
 
 @dataclass(slots=True)
-class _Queued:
-    """The calls of a step, which wait for the master `since` it is stored."""
+class _QueuedStep:
+    """The calls of one step that the sending thread has been given."""
 
     since: float
-    asks_for_all: bool
+    """Since when the calls wait for the master. It is `inf` until the step is stored."""
+    has_implicit_reconciliation: bool
+    """Whether one of the calls reconciles all tasks."""
     is_awaited: bool
-    """No step depends on whether the question for an echo has arrived."""
-    results: "Future[_Results]" = field(init=False)
+    """False if the calls only request an echo. The engine does not wait for such a step."""
+    results: "Future[_CallsWithResults]" = field(init=False)
 
 
 class Sender:
-    """Used by the engine's thread."""
+    """Sends calls for the engine. Only the engine's thread uses it, unless a method says so."""
 
     def __init__(
         self,
         master: Master,
         delivery: Delivery,
         now: Callable[[], float],
-        answered: Callable[[bool], None],
+        on_step_sent: Callable[[bool], None],
     ) -> None:
-        """The other thread calls `answered` after each step, with whether all went well."""
-        self._master, self._delivery, self._now, self._answered = master, delivery, now, answered
-        self._ended = self._ends_told = 0
-        """How many subscriptions have ended, and of how many the core knows that."""
-        self._late: deque[float] = deque()
-        """The times of queued steps whose answers were slow."""
-        self._queue: deque[_Queued] = deque()
-        self._doubted: set[str] = set()
-        """The tasks of failed launches that the core has not heard of. Whoever sends owns it."""
+        self._master = master
+        self._delivery = delivery
+        """Puts the values of secrets into launches."""
+        self._now = now
+        self._on_step_sent = on_step_sent
+        """The sending thread calls this after each step, with whether all calls have succeeded."""
+        self._disconnections = 0
+        """How many subscriptions have ended."""
+        self._reported_disconnections = 0
+        """How many of those ends the core has received as events."""
+        self._slow_steps_since: deque[float] = deque()
+        """The `since` of queued steps whose responses were slow. The sending thread appends."""
+        self._queue: deque[_QueuedStep] = deque()
+        """The queued steps whose results are not collected yet, the oldest first."""
+        self._doubted_task_ids: set[str] = set()
+        """The tasks of failed launches that queued steps did not know to have failed. The set
+        belongs to the thread that is sending."""
         self.failed: list[ev.Event] = []
-        """What the core has yet to hear."""
-        self.patience = Backoff(RETRY_SECONDS, MOST_RETRY_SECONDS)
+        """The events for the core's next step: failed calls, and the success of a TEARDOWN."""
+        self.retry_backoff = Backoff(RETRY_SECONDS, MAX_RETRY_SECONDS)
+        """The delay before the step after a failure. A successful call resets it."""
 
     @property
-    def asks_for_all(self) -> bool:
-        """Whether the question for all tasks is among the queued calls."""
-        return any(each.asks_for_all for each in self._queue)
+    def has_implicit_reconciliation(self) -> bool:
+        """Return whether a queued call reconciles all tasks."""
+        return any(step.has_implicit_reconciliation for step in self._queue)
 
-    def unanswered(self) -> list[float]:
-        """Return since when each step waits for the master; `inf` if unstored. Thread-safe."""
-        return [each.since for each in self._queue.copy() if not each.results.done()]
+    def waiting_since(self) -> list[float]:
+        """Return the `since` of each queued step that has no result yet. Thread-safe."""
+        return [step.since for step in self._queue.copy() if not step.results.done()]
 
-    def take_slow(self, now: float) -> float | None:
-        """Return since when the master is slow, if it has been since the last call."""
-        times = [at for at in self.unanswered() if now - at >= SLOW_SECONDS]
-        while self._late:
-            times.append(self._late.popleft())
+    def take_slow_since(self, now: float) -> float | None:
+        """Return since when the master has been slow, or None if it has not been slow.
+
+        A slow step that has finished meanwhile is counted once.
+        """
+        times = [since for since in self.waiting_since() if now - since >= SLOW_SECONDS]
+        while self._slow_steps_since:
+            times.append(self._slow_steps_since.popleft())
         return min(times, default=None)
 
-    def subscription_ended(self) -> None:
-        """What was decided for it is not sent on the next one. For the thread that reads events."""
-        self._ended += 1
+    def on_subscription_ended(self) -> None:
+        """Make all calls fail that were decided for the ended subscription.
+
+        The thread that reads the master's events calls this method.
+        """
+        self._disconnections += 1
 
     @property
-    def has_untold_end(self) -> bool:
-        """Whether the core still believes in a subscription that has ended."""
-        return self._ended > self._ends_told
+    def has_unreported_disconnection(self) -> bool:
+        """Return whether a subscription has ended, and the core does not know that yet."""
+        return self._disconnections > self._reported_disconnections
 
-    def told(self, events: Iterable[ev.Event]) -> None:
-        """The core gets these events."""
-        self._ends_told += sum(isinstance(event, ev.Disconnected) for event in events)
+    def on_events_for_core(self, events: Iterable[ev.Event]) -> None:
+        """Count the disconnections among the events that the core is about to get."""
+        self._reported_disconnections += sum(isinstance(event, ev.Disconnected) for event in events)
 
     def send(self, calls: Sequence[Outgoing]) -> None:
-        """Send the calls of a stored step after all others, and wait for their answers."""
+        """Send the calls of a stored step after all queued calls, and wait for the responses."""
         while calls and self._queue:
-            self._collect_one()
-        self._note(self._send(self._filled(calls), self._ends_told))
+            self._collect_oldest()
+        results = self._send(self._with_payloads(calls), self._reported_disconnections)
+        self._record_results(results)
 
     def queue(
         self, thread: Executor, calls: Sequence[Outgoing], commit: "Future[None] | None" = None
     ) -> None:
-        """Have the only `thread` of that executor send them, once the `commit` has succeeded."""
-        if not (filled := self._filled(calls)):
+        """Let `thread`, an executor with one thread, send the calls of a step.
+
+        `commit` is the step's running transaction, or None if the step is stored already. The
+        calls are sent only after that transaction has succeeded.
+        """
+        sendable = self._with_payloads(calls)
+        if not sendable:
             return
-        ends_told = self._ends_told
-        queued = _Queued(
-            inf if commit else self._now(), FOR_ALL in calls, not all(map(asks_for_echo, calls))
+        known_disconnections = self._reported_disconnections
+        step = _QueuedStep(
+            since=inf if commit else self._now(),
+            has_implicit_reconciliation=FOR_ALL in calls,
+            is_awaited=not all(map(asks_for_echo, calls)),
         )
 
-        def send() -> _Results:
+        def send() -> _CallsWithResults:
             if commit is not None:
                 commit.result()
-                queued.since = self._now()
-            answers = self._send(filled, ends_told)
-            if self._now() - queued.since >= SLOW_SECONDS:
-                self._late.append(queued.since)
-            return answers
+                step.since = self._now()
+            results = self._send(sendable, known_disconnections)
+            if self._now() - step.since >= SLOW_SECONDS:
+                self._slow_steps_since.append(step.since)
+            return results
 
-        queued.results = thread.submit(send)
-        self._queue.append(queued)
-        queued.results.add_done_callback(lambda done: self._answered(_went_well(done)))
+        step.results = thread.submit(send)
+        self._queue.append(step)
+        step.results.add_done_callback(lambda done: self._on_step_sent(_has_succeeded(done)))
 
-    def collect(self, leave: int) -> None:
-        """Take in the answers that have come, and wait until at most so many steps are left that
-        are awaited; after a failure none at all. Raises what the thread has raised."""
+    def collect(self, max_pending: int) -> None:
+        """Record the results of finished steps, and wait until at most `max_pending` steps remain.
+
+        Only awaited steps count. After a failure, wait for all steps. Raises the sending thread's
+        error, such as that of a failed commit.
+        """
         queue = self._queue
-        while queue and (
-            self.failed or queue[0].results.done() or sum(each.is_awaited for each in queue) > leave
-        ):
-            self._collect_one()
+        while queue:
+            must_collect = (
+                self.failed
+                or queue[0].results.done()
+                or sum(step.is_awaited for step in queue) > max_pending
+            )
+            if not must_collect:
+                break
+            self._collect_oldest()
 
-    def _collect_one(self) -> None:
-        self._note(self._queue[0].results.result())
+    def _collect_oldest(self) -> None:
+        self._record_results(self._queue[0].results.result())
         self._queue.popleft()
 
     def take_failed(self) -> list[ev.Event]:
-        """Return the failures for the core's next step, after `collect`."""
-        failed, self.failed = self.failed, []
+        """Return and clear the events in `failed`. Call `collect` first."""
+        events = self.failed
+        self.failed = []
         if not self._queue:
-            self._doubted.clear()
-        return failed
+            self._doubted_task_ids.clear()
+        return events
 
     def wait(self, seconds: float) -> None:
-        """Give the queued calls at most so long."""
-        futures.wait([each.results for each in self._queue], seconds)
+        """Wait at most this long for the queued calls."""
+        futures.wait([step.results for step in self._queue], seconds)
 
-    def abandon(self) -> None:
-        """Drop the calls that have not begun."""
-        for each in reversed(self._queue):  # or the thread could skip one, and send a later one
-            each.results.cancel()
+    def cancel_queued(self) -> None:
+        """Cancel the steps that the sending thread has not begun."""
+        # Begin with the newest. Otherwise the thread could skip a step, and send a later step.
+        for step in reversed(self._queue):
+            step.results.cancel()
 
-    def _filled(self, calls: Sequence[Outgoing]) -> _Filled:
-        """Return the calls that can be sent. The others have failed."""
-        sendable: _Filled = []
+    def _with_payloads(self, calls: Sequence[Outgoing]) -> _CallsWithPayloads:
+        """Return the calls with their payloads. An ACCEPT whose secret is missing fails here."""
+        sendable: _CallsWithPayloads = []
         for call in calls:
             try:
-                sendable.append((call, self._to_send(call)))
+                sendable.append((call, self._payload_of(call)))
             except Unavailable as error:
                 assert isinstance(call, ef.Accept)
                 self.failed.append(ev.CallFailed(call, str(error), sent=False))
         return sendable
 
-    def _to_send(self, call: Outgoing) -> ef.Worded | ef.Ack | Prepared:
+    def _payload_of(self, call: Outgoing) -> _Payload:
         match call:
             case ef.Accept():
                 return replace(call, operations=self._delivery.filled(call.operations))
             case ef.Teardown():
                 return self._master.teardown
             case ef.UpdateFramework():
-                return self._master.framework_update()  # later roles may not be stored yet
+                # Fix the roles now. At the time of sending, later roles may not be stored yet.
+                return self._master.framework_update()
         return call
 
-    def _send(self, calls: _Filled, ends_told: int) -> _Results:
+    def _send(self, calls: _CallsWithPayloads, known_disconnections: int) -> _CallsWithResults:
+        """Send the calls of one step, in either thread, and return their results.
+
+        `known_disconnections` is how many disconnections the core knew when it decided the calls.
+        """
         began = time.perf_counter()
-        results = list(self._results(calls, ends_told))
-        self._doubted |= doubted_by(call for call, result in results if _has_failed(call, result))
-        if (seconds := time.perf_counter() - began) >= SLOW_SECONDS:
+        results = list(self._send_in_batches(calls, known_disconnections))
+        failed_calls = (call for call, result in results if _has_failed(call, result))
+        self._doubted_task_ids |= doubted_by(failed_calls)
+        seconds = time.perf_counter() - began
+        if seconds >= SLOW_SECONDS:
             log.info("the master is slow", calls=len(results), answer_ms=round(seconds * 1000))
         return results
 
-    def _results(self, calls: _Filled, ends_told: int) -> Iterator[tuple[Outgoing, CallResult]]:
-        for _, some in groupby(calls, lambda each: callable(each[1])):
-            sent, messages = [], []
-            for call, filled in some:
-                if self._ended > ends_told:
+    def _send_in_batches(
+        self, calls: _CallsWithPayloads, known_disconnections: int
+    ) -> Iterator[tuple[Outgoing, CallResult]]:
+        """Send consecutive ordinary calls together, and each `Prepared` call by itself."""
+        for _, batch in groupby(calls, lambda call_and_payload: callable(call_and_payload[1])):
+            batch_calls = []
+            messages = []
+            for call, payload in batch:
+                if self._disconnections > known_disconnections:
                     yield call, rejected("its subscription has ended")
-                elif callable(filled):
-                    yield call, filled()
-                elif (left := without_question(filled, self._doubted)) is not None:
-                    sent.append(call)
-                    messages.append(message_of(left))
+                elif callable(payload):
+                    yield call, payload()
+                else:
+                    # Drop kills and reconciliations of doubted tasks. The master would call such a
+                    # task unknown, although its launch may still arrive. The core repeats both.
+                    remainder = without_question(payload, self._doubted_task_ids)
+                    if remainder is not None:
+                        batch_calls.append(call)
+                        messages.append(message_of(remainder))
             if messages:
-                yield from zip(sent, self._master.call_all(messages), strict=True)
+                yield from zip(batch_calls, self._master.call_all(messages), strict=True)
 
-    def _note(self, results: _Results) -> None:
+    def _record_results(self, results: _CallsWithResults) -> None:
+        """Turn the results of one step into events for the core."""
         for call, result in results:
             if isinstance(call, ef.Ack):
                 continue
             if _has_failed(call, result):
-                unknown = result.outcome is CallOutcome.UNKNOWN
-                self.failed.append(ev.CallFailed(call, result.reason, sent=unknown))
+                may_have_arrived = result.outcome is CallOutcome.UNKNOWN
+                self.failed.append(ev.CallFailed(call, result.reason, sent=may_have_arrived))
             else:
-                self.patience.reset()
+                self.retry_backoff.reset()
                 if isinstance(call, ef.Teardown):
                     self.failed.append(ev.FrameworkRemoved())
 
 
 def _has_failed(call: Outgoing, result: CallResult) -> bool:
-    """A lost acknowledgement is harmless: the agent sends the status again."""
+    """Return whether a call has failed. A lost acknowledgement does not count: the agent resends
+    the status."""
     return result.outcome is not CallOutcome.SENT and not isinstance(call, ef.Ack)
 
 
-def _went_well(done: "Future[_Results]") -> bool:
-    if done.cancelled() or done.exception() is not None:
+def _has_succeeded(step_results: "Future[_CallsWithResults]") -> bool:
+    """Return whether all calls of a finished step were sent."""
+    if step_results.cancelled() or step_results.exception() is not None:
         return False
-    return not any(_has_failed(*each) for each in done.result())
+    return not any(_has_failed(call, result) for call, result in step_results.result())

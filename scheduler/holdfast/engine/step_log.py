@@ -1,4 +1,9 @@
-"""Logs one line for each step: what was decided, or what was done without a decision."""
+"""Measures each step of the scheduler's core, and writes a log line about it.
+
+In a *step*, the core takes events and returns *effects*: writes to ZooKeeper, calls to the Mesos
+master, and texts about its decisions. The line has those texts, or else the names of the calls. A
+quick step that has done nothing of interest gets no line.
+"""
 
 import time
 from collections.abc import Iterator, Sequence
@@ -11,26 +16,31 @@ from holdfast.core.records.drills import DRILLS
 from holdfast.service.hosted import split_path
 
 SLOW_SECONDS = 0.1
-"""A step that takes so long is logged, even if it has done nothing."""
+"""A step that takes this long is logged even if it has done nothing."""
 
 log = structlog.get_logger("holdfast.engine.loop")
 
 
 class StepTimes:
-    """For so many `seconds` the engine has taken no other events. For `cpu` of them it has
-    computed, and it has `waited` for ZooKeeper or the master. Used by one thread."""
+    """A stopwatch for one step, which starts when it is created. Only one thread may use it."""
 
     def __init__(self) -> None:
-        self._began = time.perf_counter(), time.thread_time()
-        self.seconds = self.cpu = self.waited = 0.0
+        self._wall_start = time.perf_counter()
+        self._cpu_start = time.thread_time()
+        self.seconds = 0.0
+        """The step's duration, in which the engine has taken no other events. `stop` sets it."""
+        self.cpu = 0.0
+        """The seconds in which the thread has computed. `stop` sets it."""
+        self.waited = 0.0
+        """The seconds in which the thread has waited for ZooKeeper or the master."""
 
     def stop(self) -> None:
-        self.seconds = time.perf_counter() - self._began[0]
-        self.cpu = time.thread_time() - self._began[1]
+        self.seconds = time.perf_counter() - self._wall_start
+        self.cpu = time.thread_time() - self._cpu_start
 
     @contextmanager
     def waiting(self) -> Iterator[None]:
-        """Count the time of the block in which this thread does not compute."""
+        """Add the duration of the `with` block, minus its CPU time, to `waited`."""
         block = StepTimes()
         yield
         block.stop()
@@ -40,26 +50,36 @@ class StepTimes:
 def log_step(
     effects: Sequence[ef.Effect],
     *,
-    events: int,
-    writes: int,
+    event_count: int,
+    write_count: int,
     times: StepTimes,
-    named: bool,
+    name_services: bool,
 ) -> None:
-    """Warnings for the operator have their own lines. The only service need not be `named`."""
-    made = [effect for effect in effects if isinstance(effect, ef.Log)]
-    texts = [(told_of(each.service if named else "", each.text), each.warning) for each in made]
-    for text, is_warning in texts:
-        if is_warning:
+    """Log the step's warnings, each on its own line, and then one line for the rest.
+
+    With `name_services`, each text begins with its service. A single service needs no name.
+    """
+    decisions = []
+    for effect in effects:
+        if not isinstance(effect, ef.Log):
+            continue
+        text = with_service_name(effect.service if name_services else "", effect.text)
+        if effect.warning:
             log.warning(text)
-    decisions = [text for text, is_warning in texts if not is_warning]
-    calls = [type(each).__name__.lower() for each in effects if isinstance(each, ef.CALL_TYPES)]
-    is_routine = not decisions and writes + len(calls) <= sum(map(_is_routine, effects))
+        else:
+            decisions.append(text)
+    calls = [effect for effect in effects if isinstance(effect, ef.CALL_TYPES)]
+    call_names = [type(call).__name__.lower() for call in calls]
+    is_routine = not decisions and write_count + len(calls) <= sum(map(_is_routine, effects))
     if is_routine and times.seconds < SLOW_SECONDS:
         return
+    summary = "; ".join(decisions or call_names)
+    if not summary:
+        summary = "a slow step" if is_routine else "noted"
     log.info(
-        "; ".join(decisions or calls) or ("a slow step" if is_routine else "noted"),
-        events=events,
-        writes=writes,
+        summary,
+        events=event_count,
+        writes=write_count,
         calls=len(calls),
         cpu_ms=round(times.cpu * 1000, 1),
         ms=round(times.seconds * 1000, 1),
@@ -68,12 +88,17 @@ def log_step(
 
 
 def _is_routine(effect: ef.Effect) -> bool:
-    """A drill stores what its probe has written, and repeats its orders, once a second."""
+    """Return whether the effect is a write or a call that would flood the log.
+
+    A drill, which is a deliberate test of a failure, stores its progress and repeats its messages
+    to executors once a second.
+    """
     if isinstance(effect, ef.Write):
-        return split_path(effect.path)[1].startswith(DRILLS)
+        path_in_service = split_path(effect.path)[1]
+        return path_in_service.startswith(DRILLS)
     return isinstance(effect, ef.TellExecutor)
 
 
-def told_of(service: str, text: str) -> str:
-    """Return the text with the name of its service, if it has one."""
+def with_service_name(service: str, text: str) -> str:
+    """Return the text with the service's name in front, unless the name is empty."""
     return f"{service}: {text}" if service else text

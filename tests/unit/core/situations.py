@@ -25,7 +25,7 @@ from holdfast.core.framework.config import Framework
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.records.pods import Pod
 from holdfast.core.roles.election import Answer
-from holdfast.engine.inbox import MOST_FROM_MASTER, STATUS_WEIGHT
+from holdfast.engine.inbox import MAX_WEIGHT_PER_STEP, STATUS_WEIGHT
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.parse import parse_offers
 from holdfast.service.hosted import Hosted
@@ -112,7 +112,7 @@ class Stepper:
         """Give it the events in batches of the engine's size, and step until it has finished."""
         left, effects = iter(events), []
         while (
-            batch := list(itertools.islice(left, MOST_FROM_MASTER // STATUS_WEIGHT))
+            batch := list(itertools.islice(left, MAX_WEIGHT_PER_STEP // STATUS_WEIGHT))
         ) or self.scheduler.unfinished:
             effects += self.step(batch or [ev.Tick()])
         return effects
@@ -233,8 +233,8 @@ def reports(pods: Sequence[Pod], failing_for: float | None = None) -> list[ev.Ev
 
 def report_all(stepper: Stepper, pods: Sequence[Pod], failing_for: float | None = None) -> None:
     """Have these executors report."""
-    for first in range(0, len(pods), MOST_FROM_MASTER):
-        stepper.tell(reports(pods[first : first + MOST_FROM_MASTER], failing_for))
+    for first in range(0, len(pods), MAX_WEIGHT_PER_STEP):
+        stepper.tell(reports(pods[first : first + MAX_WEIGHT_PER_STEP], failing_for))
 
 
 def blinking(pods: Sequence[Pod]) -> Iterator[Batch]:

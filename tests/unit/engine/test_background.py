@@ -98,7 +98,7 @@ def test_what_nobody_thought_of_is_a_no_and_is_logged(monkeypatch: pytest.Monkey
     def broken(*_: object) -> DisruptionAnswered:
         raise KeyError("surprise")
 
-    monkeypatch.setattr(disruptions, "said_by_url", broken)
+    monkeypatch.setattr(disruptions, "check_by_url", broken)
     answers = Answers()
     with capture_logs() as logs:
         DisruptionAsker(answers.post, lambda _: allowing()).ask(question("a", "http://a/"))

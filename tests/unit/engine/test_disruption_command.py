@@ -13,8 +13,8 @@ import pytest
 from holdfast.core.effects import AskDisruption
 from holdfast.core.events import DisruptionAnswered
 from holdfast.engine import command as run_by
-from holdfast.engine.command import MOST_BYTES
-from holdfast.engine.disruption_command import MOST_OF_A_REASON, said_by_command
+from holdfast.engine.command import MAX_OUTPUT_BYTES
+from holdfast.engine.disruption_command import MAX_REASON_LENGTH, check_by_command
 from holdfast.service.disruption_model import DisruptionCheck
 from tests.unit.containing import containing
 from tests.unit.service.admission.allowing import allowing
@@ -28,7 +28,7 @@ def ask(
     command: str, seconds: float = 20.0, stopped: threading.Event | None = None
 ) -> DisruptionAnswered:
     question = AskDisruption("q1", "db", DisruptionCheck(command=command), QUESTION, VARIABLES)
-    return said_by_command(question, allowing(command), stopped or threading.Event(), seconds)
+    return check_by_command(question, allowing(command), stopped or threading.Event(), seconds)
 
 
 def is_running(pid: int) -> bool:
@@ -122,17 +122,17 @@ def test_once_the_scheduler_stops_it_is_killed(tmp_path: Path) -> None:
 
 
 def test_of_much_output_the_end_is_kept() -> None:
-    size = 50 * MOST_BYTES
+    size = 50 * MAX_OUTPUT_BYTES
     answer = ask(f"head -c {size} /dev/zero | tr '\\0' a; echo; echo no quorum; exit 1")
     assert answer.reason == "no quorum"
     answer = ask(f"head -c {size} /dev/zero | tr '\\0' a; exit 1")
-    assert answer.reason == "a" * MOST_OF_A_REASON
+    assert answer.reason == "a" * MAX_REASON_LENGTH
 
 
 def test_a_command_that_takes_no_input_is_no_fault() -> None:
-    huge = {**QUESTION, "reason": "x" * 4 * MOST_BYTES}
+    huge = {**QUESTION, "reason": "x" * 4 * MAX_OUTPUT_BYTES}
     question = AskDisruption("q1", "db", DisruptionCheck(command="exit 0"), huge, VARIABLES)
-    assert said_by_command(question, allowing("exit 0"), threading.Event()).allowed
+    assert check_by_command(question, allowing("exit 0"), threading.Event()).allowed
 
 
 def test_nothing_else_of_the_scheduler_is_in_its_environment(
@@ -154,7 +154,7 @@ def test_nothing_else_of_the_scheduler_is_in_its_environment(
 def test_a_command_that_waits_for_permission_is_a_no(tmp_path: Path) -> None:
     command = f"touch {tmp_path}/ran"
     question = AskDisruption("q1", "db", DisruptionCheck(command=command), QUESTION, VARIABLES)
-    answer = said_by_command(question, allowing("true"), threading.Event())
+    answer = check_by_command(question, allowing("true"), threading.Event())
     assert not answer.allowed
     assert answer.reason.endswith(f"--allow-command '{command}'")
     assert not (tmp_path / "ran").exists()
@@ -178,7 +178,7 @@ def test_a_value_runs_nothing_in_a_second_shell(value: str, tmp_path: Path) -> N
     command = 'sh -c "echo $DISRUPTION_REASON"'
     variables = {"DISRUPTION_REASON": value.replace("F", f"{tmp_path}/ran")}
     question = AskDisruption("q1", "db", DisruptionCheck(command=command), QUESTION, variables)
-    assert said_by_command(question, allowing(command), threading.Event()).allowed
+    assert check_by_command(question, allowing(command), threading.Event()).allowed
     assert not (tmp_path / "ran").exists()
 
 

@@ -12,7 +12,7 @@ import pytest
 
 from holdfast.core.effects import AskDisruption
 from holdfast.core.events import DisruptionAnswered
-from holdfast.engine.disruption_url import MOST_BYTES, said_by_url
+from holdfast.engine.disruption_url import MAX_BODY_BYTES, check_by_url
 from holdfast.service.disruption_model import DisruptionCheck
 
 QUESTION = {"service": "db", "pod": "db-0", "tasks": ["node"], "action": "restart", "reason": "x"}
@@ -67,7 +67,7 @@ def coordinator() -> Iterator[Coordinator]:
 
 
 def ask(url: str, seconds: float = 5.0) -> DisruptionAnswered:
-    return said_by_url(AskDisruption("q1", "db", DisruptionCheck(url), QUESTION, {}), seconds)
+    return check_by_url(AskDisruption("q1", "db", DisruptionCheck(url), QUESTION, {}), seconds)
 
 
 def test_it_is_told_all_and_may_say_yes(coordinator: Coordinator) -> None:
@@ -87,7 +87,7 @@ def test_it_is_told_all_and_may_say_yes(coordinator: Coordinator) -> None:
         (302, b'{"allow": true}', "HTTP 302"),
         (503, b'{"allow": true}', 'HTTP 503: {"allow": true}'),
         (500, b"", "HTTP 500: no reason"),
-        (200, b" " * (MOST_BYTES + 1), f"answers with more than {MOST_BYTES} bytes"),
+        (200, b" " * (MAX_BODY_BYTES + 1), f"answers with more than {MAX_BODY_BYTES} bytes"),
     ],
 )
 def test_anything_but_a_clear_yes_is_a_no(
@@ -123,4 +123,4 @@ def test_a_reason_has_no_password_of_the_url():
         closed.bind(("127.0.0.1", 0))
         url = f"http://127.0.0.1:{closed.getsockname()[1]}/x?password="
         asked = AskDisruption("q", "db", DisruptionCheck(url=f"{url}s3cr3t"), QUESTION, {})
-        assert said_by_url(asked).reason.startswith(f"{url}(not shown) does not answer")
+        assert check_by_url(asked).reason.startswith(f"{url}(not shown) does not answer")

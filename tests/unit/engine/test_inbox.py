@@ -4,11 +4,11 @@ import threading
 
 from holdfast.core import events as ev
 from holdfast.core import orders as od
-from holdfast.engine.inbox import MOST_FROM_MASTER, Inbox
+from holdfast.engine.inbox import MAX_WEIGHT_PER_STEP, Inbox
 from holdfast_executor.contract.report import Report
 from tests.unit.mesos.recorder import until
 
-FLOOD = [ev.OfferRescinded(str(number)) for number in range(MOST_FROM_MASTER * 5 + 3)]
+FLOOD = [ev.OfferRescinded(str(number)) for number in range(MAX_WEIGHT_PER_STEP * 5 + 3)]
 
 
 def flooding(deliver, items):
@@ -22,7 +22,7 @@ def test_nothing_is_lost_and_no_step_has_more_than_its_share():
     flooding(inbox.from_master, FLOOD)
     while len(taken) < len(FLOOD):
         batch = inbox.take(30)
-        assert 0 < len(batch) <= MOST_FROM_MASTER
+        assert 0 < len(batch) <= MAX_WEIGHT_PER_STEP
         taken += batch
     assert taken == FLOOD
 
@@ -32,7 +32,7 @@ def test_a_command_is_in_the_next_step():
     reader = flooding(inbox.from_master, FLOOD)
     until(lambda: inbox._is_full)
     inbox.post(command)
-    assert inbox.take(0) == [*FLOOD[:MOST_FROM_MASTER], command]
+    assert inbox.take(0) == [*FLOOD[:MAX_WEIGHT_PER_STEP], command]
     inbox.close()
     reader.join(30)
     assert not reader.is_alive()
@@ -40,9 +40,9 @@ def test_a_command_is_in_the_next_step():
 
 def test_many_reports_begin_a_step():
     inbox = Inbox()
-    reader = flooding(inbox.reported, [Report()] * MOST_FROM_MASTER)
+    reader = flooding(inbox.reported, [Report()] * MAX_WEIGHT_PER_STEP)
     assert inbox.take(600) == []
-    assert len(inbox.take_reports()) == MOST_FROM_MASTER
+    assert len(inbox.take_reports()) == MAX_WEIGHT_PER_STEP
     reader.join(30)
     assert not reader.is_alive()
 

@@ -12,7 +12,7 @@ from holdfast.core.errors import Outcome
 from holdfast.core.framework.overlap import MOST_LAGGING, doubted_by, may_lag, without_question
 from holdfast.core.tasks.echo import PREFIX
 from holdfast.engine.background import DaemonThread
-from holdfast.engine.loop import AHEAD, Engine, Threads
+from holdfast.engine.loop import MAX_STEPS_AHEAD, Engine, Threads
 from holdfast.engine.sender import SLOW_SECONDS
 from holdfast.mesos.channel import SENT, unknown
 from holdfast.mesos.messages import TaskState, TaskStatus
@@ -218,7 +218,7 @@ def test_an_order_without_an_answer_gets_steps_while_the_master_owes_answers():
     rig = Rig()
     rig.step = lambda events, now: [ef.Kill("task", None)]
     rig.engine.command(od.RestartPod("db-0"))
-    for _ in range(AHEAD):
+    for _ in range(MAX_STEPS_AHEAD):
         rig.engine.cycle(rig.engine._batch())
     assert rig.engine._batch() == [ev.Tick()]
 
@@ -231,7 +231,7 @@ def test_while_the_master_does_not_answer_commands_are_answered_and_other_work_w
         try:
             for _ in range(5):
                 assert rig.engine.command(od.RefreshState("")).result(20).outcome is Outcome.DONE
-            assert len(rig.told) <= AHEAD + 5
+            assert len(rig.told) <= MAX_STEPS_AHEAD + 5
             assert "send 2" not in rig.did
         finally:
             rig.answers.set()

@@ -13,7 +13,7 @@ from holdfast.core.errors import Outcome
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.tasks.readiness import LISTENING_SECONDS, PAUSE_SECONDS
 from holdfast.core.tasks.tracker import not_from_the_future
-from holdfast.engine.inbox import MOST_FROM_MASTER
+from holdfast.engine.inbox import MAX_WEIGHT_PER_STEP
 from holdfast.engine.loop import Engine
 from holdfast.mesos.messages import InverseOffer, TaskState, TaskStatus, Unavailability
 from holdfast.service.failure_model import ReplacementPolicy
@@ -76,7 +76,7 @@ def test_the_engine_tells_how_long_the_stream_has_had_more():
     engine = Engine(core, MemoryStore(), master, str, print, clock=lambda: 0.0, steady=lambda: now)
     for now, unread in enumerate([False, False, True, True, False]):  # noqa: B007 - read above
         engine.cycle([])
-    engine._inbox._from_master, now = MOST_FROM_MASTER, 5
+    engine._inbox._master_weight, now = MAX_WEIGHT_PER_STEP, 5
     engine.cycle(engine._batch())
     told = [each for each in core.told if isinstance(each, ev.Backlog)]
     assert told == [ev.Backlog(2, 2), ev.Backlog(2, 3), ev.Backlog(5, 5)]
