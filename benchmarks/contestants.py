@@ -34,7 +34,7 @@ from holdfast import programs
 from holdfast.core import events as ev
 from holdfast.core.core import Core
 from holdfast.core.effects import Accept
-from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.records.load import open_ledger
 from holdfast.mesos import calls
 from holdfast.mesos.messages import MasterInfo

@@ -10,7 +10,7 @@ from holdfast.core.core import Core
 from holdfast.core.framework.config import framework_of
 from holdfast.core.framework.load import new_records
 from holdfast.core.framework.scheduler import FrameworkScheduler
-from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.records.framework_ids import (
     FrameworkIds,
 )

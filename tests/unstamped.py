@@ -2,7 +2,8 @@
 
 from dataclasses import replace
 
-from holdfast.core.records.pods import Pod, Reservation, Volume
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Reservation, Volume
 from holdfast.core.records.stamps import NO_STAMP
 
 

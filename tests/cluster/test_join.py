@@ -6,18 +6,16 @@ from typing import Any
 
 import pytest
 
-from holdfast.core.launch.task_info import (
-    Launch,
-    LaunchSettings,
-    executor_info,
-    task_infos,
-)
+from holdfast.core.launch.executor_info import executor_info
+from holdfast.core.launch.inputs import Launch, LaunchSettings
+from holdfast.core.launch.task_info import task_infos
 from holdfast.core.placement.difference import Placement
 from holdfast.core.placement.evaluate import join, place
 from holdfast.core.placement.owner import Owner
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.index import Peers
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.mesos import calls, operations
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (

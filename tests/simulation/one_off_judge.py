@@ -8,7 +8,8 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 
 from holdfast.core.records import encode as records
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.service.model import Goal, PodSpec, ServiceSpec
 from holdfast.state.store import Writes
 

@@ -15,8 +15,8 @@ import pytest
 from holdfast.core import effects as ef
 from holdfast.core.backups.restore_results import note_results
 from holdfast.core.core import Core
-from holdfast.core.disruption.gate import Action
 from holdfast.core.disruption.overdue import OVERDUE_SECONDS
+from holdfast.core.disruption.stop_rules import Action
 from holdfast.core.framework import inboxes
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.guard import exclusive_names

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from holdfast.core.records.causes import CauseCode
-from holdfast.core.records.pods import DEAD
+from holdfast.core.records.task_records import DEAD
 from holdfast.mesos.messages import TaskState
 from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.service.model import ServiceSpec

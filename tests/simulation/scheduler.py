@@ -10,10 +10,10 @@ from holdfast.core import events as ev
 from holdfast.core import orders as od
 from holdfast.core.framework.config import Framework, framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
-from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import DEAD
 from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.task_records import DEAD
 from holdfast.core.settings import USUAL
 from holdfast.core.tasks.readiness import PAUSE_SECONDS
 from holdfast.core.view import View

@@ -7,7 +7,9 @@ import pytest
 from holdfast.core.instances.replace import replace_pod, restart_pod
 from holdfast.core.records.causes import Cause
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Reservation, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Reservation
+from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from tests.simulation.plan_judge import PAUSED, PlanJudge
 from tests.simulation.services import SERVICES

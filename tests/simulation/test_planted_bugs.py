@@ -33,7 +33,8 @@ from holdfast.core.plans import derive_recovery, failing_first, progress, start_
 from holdfast.core.records import configs, plan, step_status, writers
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import Canary
-from holdfast.core.records.pods import Pod, Reservation, Retired, Seen, Volume
+from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.reservations import Reservation, Seen, Volume
 from holdfast.core.records.starts import SchedulerStart, StartMeaning, same
 from holdfast.core.recovery import assessment, decision
 from holdfast.core.tasks import consequences, kills, readiness

@@ -20,7 +20,8 @@ from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.ledger import TARGET_PATH
 from holdfast.core.records.moves import BEFORE_SWITCH, MovePhase
 from holdfast.core.records.plan import Plan, Status
-from holdfast.core.records.pods import Pod, Reservation, Retired
+from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.reservations import Reservation
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.recovery.proposal import REPLACE_POD

@@ -13,8 +13,8 @@ from urllib.parse import quote, urlsplit
 import requests
 
 from holdfast.adoption.errors import NoAnswer
-from holdfast.core.records.pods import DEAD
 from holdfast.core.records.survey import OldAgent, OldTask
+from holdfast.core.records.task_records import DEAD
 from holdfast.http_session import ask
 from holdfast.mesos.access import Access
 from holdfast.mesos.agent_api import AgentApi

@@ -13,7 +13,7 @@ from contextlib import closing
 import requests
 
 from holdfast.adoption.errors import NoAnswer
-from holdfast.core.records.pods import DEAD
+from holdfast.core.records.task_records import DEAD
 from holdfast.http_session import ask
 from holdfast.mesos import calls
 from holdfast.mesos.access import Access

@@ -15,8 +15,9 @@ from holdfast.core.instances.encryption import EncryptionState, state_of
 from holdfast.core.placement.guardrails import spreads
 from holdfast.core.records.backups import FindingKind
 from holdfast.core.records.index import values_at
-from holdfast.core.records.pods import Pod, Reservation, Volume
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.records.reservations import Reservation, Volume
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of

@@ -14,7 +14,8 @@ Each check restarts at most one instance. `check_rotation` belongs to `holdfast 
 
 from datetime import UTC, datetime
 
-from holdfast.core.disruption.gate import Action, Gate, Rule, StopRequest
+from holdfast.core.disruption.gate import Gate
+from holdfast.core.disruption.stop_rules import Action, Rule, StopRequest
 from holdfast.core.errors import Conflict
 from holdfast.core.instances.activity import announce, obstacle
 from holdfast.core.instances.activity_table import OF_PEERS, Activity
@@ -23,7 +24,8 @@ from holdfast.core.launch.secrets import VALIDITY_SECONDS
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.core.shortage import Signer, Stage
 from holdfast.service.instance_names import type_of
 

@@ -35,7 +35,7 @@ from holdfast.core.effects import Effect, Journalled, Log, Write
 from holdfast.core.event_handlers import EventHandlers
 from holdfast.core.instances.activity import operations_need_steps
 from holdfast.core.instances.requirement import Requirement
-from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.make_view import make_view, with_problems_of
 from holdfast.core.orders import Command
 from holdfast.core.pacing import SLICE

@@ -12,9 +12,12 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from holdfast.core.launch.task_info import Launch, described
+from holdfast.core.launch.inputs import Launch
+from holdfast.core.launch.task_info import described
 from holdfast.core.placement.difference import ReservedResources
-from holdfast.core.records.pods import Pod, Port, Reservation, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Port, Reservation
+from holdfast.core.records.task_records import Task
 from holdfast.core.view import View
 from holdfast.mesos.messages import NEW_KEY, RESOURCE_ID
 from holdfast.service.changes import running_part

@@ -27,7 +27,7 @@ from holdfast.core.disruption.inverse_offers import InverseOffers
 from holdfast.core.disruption.leaders.known import KnownRoles
 from holdfast.core.disruption.leaders.switchovers import Switchovers, Watch
 from holdfast.core.disruption.overdue import OverdueReports
-from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.moves.offers import MoveOffers
 from holdfast.core.moves.runner import MoveRunner
 from holdfast.core.offers.agent_features import Inspections

@@ -27,8 +27,9 @@ from holdfast.core.placement.pool import PoolKey, pools
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import DestroyIntent, Mount, Pod, Retired
+from holdfast.core.records.pods import DestroyIntent, Pod, Retired
 from holdfast.core.records.stored_service import Records
+from holdfast.core.records.task_records import Mount
 from holdfast.core.records.uninstall import Forgotten, HeldReservation, Left, Uninstalling
 from holdfast.core.records.writers import Writer, awaits_unmount, may_write, unfenced_volumes
 from holdfast.core.replicated import uninstall as replicated

@@ -16,7 +16,7 @@ from immutables import Map
 
 from holdfast.core.disruption.disruption_check import Refused
 from holdfast.core.evidence.known import Evidence
-from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.plans.explain import Explanation
 from holdfast.core.records.adoption import Adoption
 from holdfast.core.records.backups import BackupOf, BackupRecord, Finding, FindingKind
@@ -28,13 +28,14 @@ from holdfast.core.records.maintenance import Answered, Cordon
 from holdfast.core.records.moves import Evacuation, Move, MoveWait
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import Plan
-from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task
+from holdfast.core.records.pods import DestroyIntent, Pod, Retired
 from holdfast.core.records.policy import WITHOUT_POLICY, PolicyInForce
 from holdfast.core.records.replicated import Replicas
 from holdfast.core.records.restores import RestoreResult
 from holdfast.core.records.revisions import Revision
 from holdfast.core.records.runs import AllResults, RunLog
 from holdfast.core.records.sizes import OrderedSize
+from holdfast.core.records.task_records import Task
 from holdfast.core.records.triggers import TriggerRecord
 from holdfast.core.records.twins import Twin
 from holdfast.core.records.uninstall import Uninstalling

@@ -15,7 +15,7 @@ from holdfast.core.framework.guardrails import stored_policy
 from holdfast.core.framework.load import MULTI_PATH
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.framework.uninstall import uninstalls_many
-from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.records.adoption import ADOPTION_PATH
 from holdfast.core.records.framework_ids import FRAMEWORK_PATH
 from holdfast.core.records.load import is_being_uninstalled

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from holdfast.core.progress.replicated import is_fenced
 from holdfast.core.records.addresses import place
-from holdfast.core.records.pods import Task
+from holdfast.core.records.task_records import Task
 from holdfast.core.view import View
 from holdfast.discovery.leader_watch import Leaders, NotAsked, waits_for_permission
 from holdfast.netloc import netloc

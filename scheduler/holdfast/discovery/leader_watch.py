@@ -18,7 +18,7 @@ from requests.adapters import HTTPAdapter
 
 from holdfast.core.events import RoleAnswered
 from holdfast.core.records.addresses import values, values_of_one
-from holdfast.core.records.pods import Task
+from holdfast.core.records.task_records import Task
 from holdfast.core.roles.election import Answer
 from holdfast.core.roles.leaders import listening_tasks
 from holdfast.core.view import View

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from holdfast.core.placement.owner import RESOURCE_ID
 from holdfast.core.records.moves import MOVE_LABEL
-from holdfast.core.records.pods import DEAD, UNCERTAIN
+from holdfast.core.records.task_records import DEAD, UNCERTAIN
 from holdfast.mesos.messages import Json, Resource, TaskState, TaskStatus
 from holdfast.mesos.parse import (
     parse_attributes,

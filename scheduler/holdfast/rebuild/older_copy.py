@@ -11,9 +11,10 @@ from holdfast.core.records.framework_ids import FRAMEWORK_PATH
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Record, Stored, open_ledger, stored_target
-from holdfast.core.records.pods import NEVER_STARTED, Pod, Retired, Stage
+from holdfast.core.records.pods import Pod, Retired, Stage
 from holdfast.core.records.preparation import note_outdated, outdated
 from holdfast.core.records.replicated import REPLICATED_LABEL
+from holdfast.core.records.task_records import NEVER_STARTED
 from holdfast.core.records.unrecorded import WAY_BACK
 from holdfast.rebuild.choices import CannotRebuild
 from holdfast.rebuild.cluster import Cluster, SeenTask

@@ -9,8 +9,10 @@ from holdfast.core.placement.owner import RESOURCE_ID
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.encryption import encryption_in
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Certified, Pod, Port, Reservation, Retired, Task, Volume
+from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.reservations import Port, Reservation, Volume
 from holdfast.core.records.step_status import at_goal, planned_tasks
+from holdfast.core.records.task_records import Certified, Task
 from holdfast.mesos.messages import Json, TaskState
 from holdfast.rebuild.choices import RIGHT_FILE, CannotRebuild
 from holdfast.rebuild.cluster import SeenTask

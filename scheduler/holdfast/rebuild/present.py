@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from holdfast.core.records.pods import NEVER_STARTED
+from holdfast.core.records.task_records import NEVER_STARTED
 from holdfast.rebuild.choices import NOT_CONVERTED, RIGHT_FILE, CannotRebuild, Choices, Undecided
 from holdfast.rebuild.cluster import Cluster, SeenExecutor, SeenTask
 from holdfast.rebuild.holdings import Holding

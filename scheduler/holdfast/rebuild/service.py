@@ -15,8 +15,9 @@ from holdfast.core.records.causes import KEPT_TARGET
 from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.pods import BackupSource, Pod, Predecessor, Reservation, Retired
+from holdfast.core.records.pods import BackupSource, Pod, Predecessor, Retired
 from holdfast.core.records.replicated import REPLICATED_LABEL
+from holdfast.core.records.reservations import Reservation
 from holdfast.core.records.runs import Suspension
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.records.triggers import TriggerRecord

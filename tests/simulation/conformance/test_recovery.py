@@ -6,7 +6,7 @@ import pytest
 
 from holdfast.core import orders as od
 from holdfast.core.records.plan import Status
-from holdfast.core.records.pods import Volume
+from holdfast.core.records.reservations import Volume
 from tests.simulation.conformance.cluster import Cluster
 from tests.unstamped import unstamped
 

@@ -14,8 +14,9 @@ from holdfast.core.records.backups import BackupRecord, Trial
 from holdfast.core.records.causes import reported
 from holdfast.core.records.failures import FailureKind, LastFailure
 from holdfast.core.records.plan import Phase, Plan, Status, Step
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.runs import InstanceResults, Result, ResultCode, Run, RunLog
+from holdfast.core.records.task_records import Task
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.roles.status import RoleStatus

@@ -15,16 +15,9 @@ from holdfast.core.plans.explain import Explanation
 from holdfast.core.records.causes import DRAINED
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import Phase, Plan, Status, Step
-from holdfast.core.records.pods import (
-    Certified,
-    DestroyIntent,
-    Pod,
-    Port,
-    Reservation,
-    Retired,
-    Task,
-    Volume,
-)
+from holdfast.core.records.pods import DestroyIntent, Pod, Retired
+from holdfast.core.records.reservations import Port, Reservation, Volume
+from holdfast.core.records.task_records import Certified, Task
 from holdfast.core.shortage import Signer, Stage
 from holdfast.core.view import Link, View
 from holdfast.core.volumes.quarantined import Quarantined

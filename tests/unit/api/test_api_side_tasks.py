@@ -6,7 +6,7 @@ import pytest
 from fastapi.testclient import TestClient
 
 from holdfast.core.records.causes import Cause, CauseCode
-from holdfast.core.records.pods import Task
+from holdfast.core.records.task_records import Task
 from holdfast.service.model import Goal
 from tests.unit.api.pictures import MEMBER, SERVICE, Source, all_well, pod, task
 from tests.unit.api.serving import single_app

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 from fastapi.testclient import TestClient
 
+from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.launch.paused import SLEEP
-from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.orders import Verb
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.view import View

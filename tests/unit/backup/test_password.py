@@ -14,7 +14,8 @@ from holdfast.agent.backup.rules.trouble import Failed
 from holdfast.backup import password
 from holdfast.backup.password import Change, State
 from holdfast.backup.records import LATEST, RecordsArchive
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from tests.restics import restic  # noqa: F401
 from tests.unit.backup.archive import PASSWORD, Archive

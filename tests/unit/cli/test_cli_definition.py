@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 from click.testing import Result
 
-from holdfast.core.records.pods import Pod, Volume
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Volume
 from holdfast.service.encode import config_id
 from holdfast.service.load import load
 from holdfast.service.model import PodSpec

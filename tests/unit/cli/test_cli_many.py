@@ -18,7 +18,7 @@ from holdfast.core import events as ev
 from holdfast.core.conditions import summary
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.scheduler import FrameworkScheduler
-from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.engine.event_log import Kind
 from holdfast.engine.loop import Engine
 from holdfast.state.memory import MemoryStore

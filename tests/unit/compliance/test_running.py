@@ -21,9 +21,10 @@ from holdfast.core.instances.replace import BY_ORDER
 from holdfast.core.records.backups import BackupOf, Finding, FindingKind
 from holdfast.core.records.encryption import Encryption
 from holdfast.core.records.moves import Move, MovePhase
-from holdfast.core.records.pods import Port, Predecessor, Retired
+from holdfast.core.records.pods import Predecessor, Retired
 from holdfast.core.records.policy import WITHOUT_POLICY
 from holdfast.core.records.replicated import Replicas, ReplicatedVolume, StorageSeen
+from holdfast.core.records.reservations import Port
 from holdfast.core.view import Link
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ImagePin

@@ -14,7 +14,8 @@ from hypothesis import strategies as st
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import open_ledger
 from holdfast.core.records.plan import Status
-from holdfast.core.records.pods import Pod, Volume
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Volume
 from holdfast.core.updates.update import update
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (

@@ -12,7 +12,7 @@ from holdfast.core.certificate_renewal import due, outdated
 from holdfast.core.launch.secrets import VALIDITY_SECONDS
 from holdfast.core.orders import Verb
 from holdfast.core.records.encode import pod_from_json, pod_to_json
-from holdfast.core.records.pods import Certified
+from holdfast.core.records.task_records import Certified
 from holdfast.core.settings import CoreSettings
 from holdfast.core.shortage import Shortage, Signer, Stage
 from holdfast.core.tasks.echo import asks_for_echo

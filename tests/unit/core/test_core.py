@@ -8,7 +8,7 @@ import pytest
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core import orders as od
-from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import MasterInfo, Offer, OperationStatus, TaskState, TaskStatus
 from holdfast.mesos.status_signs import signs_in

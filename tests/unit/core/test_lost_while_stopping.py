@@ -5,8 +5,8 @@ from dataclasses import replace
 from holdfast.core.instances.replace import RESTARTED
 from holdfast.core.records.causes import reported
 from holdfast.core.records.plan import Status
-from holdfast.core.records.pods import Task
 from holdfast.core.records.step_status import Aim, task_status
+from holdfast.core.records.task_records import Task
 from holdfast.core.tasks.status import task_after
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.model import Goal, TaskSpec

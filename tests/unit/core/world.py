@@ -18,10 +18,12 @@ from holdfast.core.core import Core
 from holdfast.core.effects import launched_tasks
 from holdfast.core.framework.config import framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
-from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.records.plan import Plan, Status
-from holdfast.core.records.pods import NO_SOURCES, BackupSource, Pod, Task, Volume
+from holdfast.core.records.pods import NO_SOURCES, BackupSource, Pod
+from holdfast.core.records.reservations import Volume
 from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.task_records import Task
 from holdfast.core.records.unrecorded import NOWHERE
 from holdfast.core.settings import USUAL
 from holdfast.mesos.messages import MasterInfo, Offer, TaskState, TaskStatus, Unavailability

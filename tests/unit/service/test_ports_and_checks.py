@@ -6,7 +6,7 @@ from holdfast.core.launch.containers import executor_container
 from holdfast.core.launch.executor_release import required_by
 from holdfast.core.launch.ports import port_checks
 from holdfast.core.launch.task_info import discovery
-from holdfast.core.records.pods import Port
+from holdfast.core.records.reservations import Port
 from holdfast.service.changes import executor_changed
 from holdfast.service.encode import from_json, to_json
 from holdfast.service.model import HealthCheckSpec, ReadinessCheckSpec

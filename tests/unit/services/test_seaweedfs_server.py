@@ -9,7 +9,7 @@ import pytest
 
 from holdfast import ready_made
 from holdfast.core.launch.secrets import certificates
-from holdfast.core.records.pods import Reservation
+from holdfast.core.records.reservations import Reservation
 from holdfast.service.load import load
 from tests.unit.services.conftest import Program
 

@@ -11,7 +11,9 @@ from holdfast.core.records.causes import NO_MESSAGE, Cause, CauseCode
 from holdfast.core.records.encode import pod_from_json, pod_to_json, retired_from_json
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.load import BadRecord, open_ledger
-from holdfast.core.records.pods import BackupSource, Certified, Port, Predecessor, Volume
+from holdfast.core.records.pods import BackupSource, Predecessor
+from holdfast.core.records.reservations import Port, Volume
+from holdfast.core.records.task_records import Certified
 from holdfast.notify.incidents import INCIDENT
 from holdfast.notify.subjects import SCHEDULER, Subject, SubjectKind
 from holdfast.upgrade.errors import CannotUpgrade

@@ -11,7 +11,7 @@ from holdfast.api.context import Current
 from holdfast.api.routes.endpoints import UNDECIDED
 from holdfast.api.routes.hosts import checked_views
 from holdfast.core.instances.ownership import why_not_ours
-from holdfast.core.records.pods import Task
+from holdfast.core.records.task_records import Task
 from holdfast.core.view import View
 from holdfast.discovery.instances import leader_of
 from holdfast.discovery.leader_watch import Leaders

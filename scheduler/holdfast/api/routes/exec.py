@@ -13,7 +13,8 @@ from holdfast.api.routes.pod_bodies import need_instance
 from holdfast.api.server.relay import relay
 from holdfast.api.server.sessions import NoSession
 from holdfast.core import orders as od
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.core.view import View
 from holdfast.service.extra_model import ClientSpec
 from holdfast_executor.contract.session_order import PATH

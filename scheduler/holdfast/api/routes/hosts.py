@@ -10,7 +10,7 @@ from fastapi import HTTPException
 from holdfast.api.answers import Unknown, out_of_reach
 from holdfast.api.context import Context
 from holdfast.core.events import EchoWanted
-from holdfast.core.records.pods import Reservation
+from holdfast.core.records.reservations import Reservation
 from holdfast.core.tasks.news import BACKLOG_SECONDS
 from holdfast.core.view import View
 from holdfast.mesos.inventory import NoInventory

@@ -36,7 +36,7 @@ from holdfast.core.progress.last_copy import last_copies
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.moves import RECEIVER, SENDER, TRANSFER_PREFIX
-from holdfast.core.records.pods import Reservation
+from holdfast.core.records.reservations import Reservation
 from holdfast.core.view import View
 from holdfast.core.volumes.duplicate import Duplicate
 from holdfast.mesos.inventory import Inventory, NoInventory, Running

@@ -20,8 +20,9 @@ from holdfast.core.launch.secrets import certificate_expiry
 from holdfast.core.progress.moves import state_of, title
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.packed_executor import unpacked
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import any_plan_tasks, serves
+from holdfast.core.records.task_records import Task
 from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.recovery.decision import RecoveryDecision
 from holdfast.core.roles.stop_warning import leader_warning

@@ -45,8 +45,8 @@ from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.moves.zone_majority import crowded, zone_warnings
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.progress.replicated import is_fenced
-from holdfast.core.records.pods import Volume
 from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.records.reservations import Volume
 from holdfast.core.view import View
 from holdfast.discovery import instances as endpoints
 from holdfast.discovery.leader_watch import Leaders, Undecided

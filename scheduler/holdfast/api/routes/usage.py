@@ -15,7 +15,8 @@ from holdfast.api.server.paging import (
     Instances,
 )
 from holdfast.core.instances.volumes import volumes_of
-from holdfast.core.records.pods import Pod, Reservation
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Reservation
 from holdfast.core.view import View
 from holdfast.mesos.agents import Usage
 

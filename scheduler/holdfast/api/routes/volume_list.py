@@ -26,8 +26,9 @@ from holdfast.core.records.contents import label_of
 from holdfast.core.records.encryption import encryption_in
 from holdfast.core.records.half_restored import RESTORE_LABEL, is_half_restored
 from holdfast.core.records.moves import BEFORE_SWITCH
-from holdfast.core.records.pods import Pod, Volume
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.records.reservations import Volume
 from holdfast.core.replicated.adoption import found_volume
 from holdfast.core.replicated.copies import is_half_copy
 from holdfast.core.replicated.foreign import later_than

@@ -18,7 +18,8 @@ from holdfast.core.placement.guardrails import forbidden_place
 from holdfast.core.placement.owner import SERVICE, role_for
 from holdfast.core.records.adoption import OldScheduler
 from holdfast.core.records.index import Peers, Place
-from holdfast.core.records.pods import Pod, Port, Volume
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Port, Volume
 from holdfast.core.records.survey import OldAgent, OldInstance, OldService, Survey
 from holdfast.core.records.twins import Twin
 from holdfast.mesos.messages import Resource

@@ -13,7 +13,8 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from holdfast.core.placement.owner import RESOURCE_ID, Owner
-from holdfast.core.records.pods import Pod, Reservation, Seen
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Reservation, Seen
 from holdfast.core.records.survey import OldAgent, OldInstance, OldTask
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Json, Resource

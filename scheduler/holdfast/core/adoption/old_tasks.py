@@ -9,9 +9,10 @@ from dataclasses import replace
 
 from holdfast.core.adoption.labels import Holding
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Adopting, Pod, Task
+from holdfast.core.records.pods import Adopting, Pod
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.records.survey import OldService
+from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import PodSpec
 

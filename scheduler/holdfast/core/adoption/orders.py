@@ -23,8 +23,9 @@ from holdfast.core.instances.ownership import is_way_back_open
 from holdfast.core.placement.guardrails import forbidden_reservation
 from holdfast.core.records.adoption import Adoption, OldScheduler
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Adopting, Pod, Reservation, Stage
+from holdfast.core.records.pods import Adopting, Pod, Stage
 from holdfast.core.records.preparation import on_data
+from holdfast.core.records.reservations import Reservation
 from holdfast.core.records.stored_service import StoredService
 from holdfast.core.records.survey import OldService, Survey
 from holdfast.core.records.twins import Twin

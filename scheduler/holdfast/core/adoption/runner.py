@@ -32,7 +32,8 @@ from holdfast.core.adoption.labels import (
 from holdfast.core.adoption.old_tasks import as_seen
 from holdfast.core.adoption.orders import adopting, forget_instances
 from holdfast.core.adoption.twins import find_twins
-from holdfast.core.disruption.gate import AT_ONCE, Action, Gate, StopRequest
+from holdfast.core.disruption.gate import Gate
+from holdfast.core.disruption.stop_rules import AT_ONCE, Action, StopRequest
 from holdfast.core.effects import AskOldScheduler, Deed
 from holdfast.core.events import Surveyed
 from holdfast.core.instances.availability import is_down, is_recent

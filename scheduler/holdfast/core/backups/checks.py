@@ -35,8 +35,9 @@ from holdfast.core.instances.availability import is_down
 from holdfast.core.outbox import Outbox
 from holdfast.core.pacing import SLICE, take
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import BackupSource, Pod, Task
+from holdfast.core.records.pods import BackupSource, Pod
 from holdfast.core.records.step_status import is_stopped_for_backup
+from holdfast.core.records.task_records import Task
 from holdfast.core.records.turns import Turn, check_run, is_check
 from holdfast.core.tasks.backup_end import backup_end
 from holdfast.service.model import backup_task

@@ -36,7 +36,8 @@ from holdfast.core.placement.owner import ExecutorShare
 from holdfast.core.records.backups_in_use import maker_of, may_remove, removes
 from holdfast.core.records.catalog import Backup
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import BackupSource, Pod, Reservation, surplus
+from holdfast.core.records.pods import BackupSource, Pod, surplus
+from holdfast.core.records.reservations import Reservation
 from holdfast.core.records.restores import WaitingRestore
 from holdfast.core.records.turns import mode_of
 from holdfast.core.replicated.orders import why_no_room

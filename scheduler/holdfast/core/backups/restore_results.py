@@ -13,8 +13,9 @@ from holdfast.agent.backup.rules.caveats import HOSTNAME_WORDS, Caveat, of_hostn
 from holdfast.core.effects import Log
 from holdfast.core.plans.backup_runs import warning_words
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.restores import RestoreResult
+from holdfast.core.records.task_records import Task
 from holdfast.core.tasks.backup_end import backup_end
 from holdfast.mesos.messages import TaskState
 from holdfast.service.hostnames import has_agents_hostname

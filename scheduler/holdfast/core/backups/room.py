@@ -21,7 +21,7 @@ from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.catalog import Backup
 from holdfast.core.records.index import Peers
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Reservation
+from holdfast.core.records.reservations import Reservation
 from holdfast.mesos.room import Room
 from holdfast.service.backup_fit import MB
 from holdfast.service.model import PodSpec, VolumeKind

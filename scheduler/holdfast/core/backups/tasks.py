@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Task
+from holdfast.core.records.task_records import Task
 
 KILL_SECONDS = 10.0
 """This long after its grace period, a killed task no longer keeps the server from starting."""

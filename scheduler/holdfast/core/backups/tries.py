@@ -28,9 +28,9 @@ from holdfast.core.instances.data_loss import duration
 from holdfast.core.plans.backup_runs import run_id
 from holdfast.core.records.causes import CauseCode, reported
 from holdfast.core.records.failures import FailureKind
-from holdfast.core.records.pods import Task
 from holdfast.core.records.runs import InstanceResults, Result, ResultCode, Run
 from holdfast.core.records.step_status import is_stopped_for_backup
+from holdfast.core.records.task_records import Task
 from holdfast.core.records.turns import RunId, Turn
 from holdfast.core.tasks.backup_end import after_not_run, backup_end, owing_after
 from holdfast.core.tasks.status import lacks_words

@@ -20,7 +20,8 @@ from holdfast.core.instances.homes import former_data
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.groups import why_too_few
 from holdfast.core.records.half_restored import MARKED, is_half_restored
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.core.replicated.returning import before_restore
 from holdfast.core.tasks.backup_end import trouble_of
 from holdfast.core.view import STALLED_SECONDS, View

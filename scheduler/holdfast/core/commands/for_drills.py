@@ -12,7 +12,8 @@ needs three things from each core:
 
 from collections.abc import Callable, Sequence
 
-from holdfast.core.disruption.gate import Action, Gate, Rule, StopRequest
+from holdfast.core.disruption.gate import Gate
+from holdfast.core.disruption.stop_rules import Action, Rule, StopRequest
 from holdfast.core.effects import Effect, Reply
 from holdfast.core.instances.activity import EVERY, announce
 from holdfast.core.instances.activity_table import Activity

@@ -19,7 +19,8 @@ from collections.abc import Callable, Collection, Container, Sequence
 from holdfast.core.commands.pause import apply_pause_change, requested_pause_change, tasks_to_stop
 from holdfast.core.commands.stop_checks import StopChecks
 from holdfast.core.commands.writers import confirm_stopped, require_confirmation
-from holdfast.core.disruption.gate import FORCE_SKIPS, Action, Gate, Rule
+from holdfast.core.disruption.gate import Gate
+from holdfast.core.disruption.stop_rules import FORCE_SKIPS, Action, Rule
 from holdfast.core.instances.data_loss import DataLoss, loss_of, put_off, refuse_unnamed
 from holdfast.core.instances.replace import ORDERED, known_pod, replace_pod, restart_pod
 from holdfast.core.offers.duplicates import Duplicates

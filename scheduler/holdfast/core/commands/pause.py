@@ -17,7 +17,8 @@ from holdfast.core.errors import NotFound
 from holdfast.core.orders import PausePod, ResumePod
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
 

@@ -37,8 +37,8 @@ from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import Phase, Plan, Status, Step
-from holdfast.core.records.pods import Task
 from holdfast.core.records.step_status import RESTART
+from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.missing_parameters import missing_parameters
 from holdfast.service.model import ServiceSpec

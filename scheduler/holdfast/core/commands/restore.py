@@ -15,7 +15,8 @@ from holdfast.core.backups.changed_secrets import secret_notes
 from holdfast.core.backups.restore import restore_all, restore_pod
 from holdfast.core.backups.restore_order import UNCHECKED_TIME, Restore, RestoreOrders, Waits
 from holdfast.core.commands.stop_checks import StopChecks
-from holdfast.core.disruption.gate import FORCE_SKIPS, Action, Gate, Rule
+from holdfast.core.disruption.gate import Gate
+from holdfast.core.disruption.stop_rules import FORCE_SKIPS, Action, Rule
 from holdfast.core.errors import CannotRestore, CommandDeferred, Conflict, NotYet
 from holdfast.core.orders import AskRestoreTimes, RestorePod
 from holdfast.core.records.ledger import Ledger

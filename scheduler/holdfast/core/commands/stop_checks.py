@@ -12,7 +12,8 @@ instance cannot start elsewhere while there is a writer, so replies mention the 
 from collections.abc import Callable, Container, Sequence
 from math import ceil
 
-from holdfast.core.disruption.gate import CAN_START, Action, Gate, Rule, StopRequest
+from holdfast.core.disruption.gate import Gate
+from holdfast.core.disruption.stop_rules import CAN_START, Action, Rule, StopRequest
 from holdfast.core.errors import CommandDeferred, Conflict
 from holdfast.core.instances.replace import ORDERED
 from holdfast.core.offers.unreachable_agents import UnreachableAgents

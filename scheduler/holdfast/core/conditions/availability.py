@@ -29,8 +29,9 @@ from holdfast.core.conditions.name_lists import join_shortened
 from holdfast.core.disruption.outage import Loss, is_needed, loss_with, members
 from holdfast.core.instances.ownership import awaits_adoption, is_deployed_by_adoption
 from holdfast.core.progress.replicated import is_fenced
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import planned_tasks
+from holdfast.core.records.task_records import Task
 from holdfast.core.view import View
 from holdfast.service.model import PodSpec
 

@@ -13,7 +13,8 @@ from functools import cache, partial
 
 from holdfast.core.conditions.name_lists import join_shortened
 from holdfast.core.launch.secrets import has_references
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.core.shortage import number_at
 from holdfast.core.view import View
 

@@ -20,7 +20,8 @@ from holdfast.core.evidence.checks import Failing, Health, Warned, first_pass_du
 from holdfast.core.evidence.volumes import SILENT_SECONDS
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.launch.executor_release import release_of
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from holdfast_executor.contract.features import EVIDENCE

@@ -14,8 +14,9 @@ from typing import NamedTuple
 
 from holdfast.core.conditions.instance_state import is_down_and_not_serving
 from holdfast.core.records.causes import CauseCode, has_code
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import keeps_failing
+from holdfast.core.records.task_records import Task
 from holdfast.core.view import View
 from holdfast.service.model import Goal, TaskSpec
 

@@ -21,7 +21,8 @@ from holdfast.core.conditions.condition import About, Condition, Subject
 from holdfast.core.instances.encryption import shredded_volumes
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.progress.replicated import is_without_volume, missing_images, unknown_volumes
-from holdfast.core.records.pods import Pod, Volume
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Volume
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of
 from holdfast_executor.contract.volume_use import VANISHED

@@ -35,7 +35,7 @@ from holdfast.core.placement.guardrails import spreads
 from holdfast.core.progress.last_copy import command_to_free, last_copies
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.index import values_at
-from holdfast.core.records.pods import Reservation
+from holdfast.core.records.reservations import Reservation
 from holdfast.core.replicated.guardrails import of_pool
 from holdfast.core.view import View
 from holdfast.core.volumes.taken import taken_disk

@@ -22,7 +22,8 @@ from holdfast.core.conditions.evidence_age import running_since
 from holdfast.core.conditions.instance_state import recorded_instances
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.launch.executor_release import release_of
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.core.view import View
 from holdfast.service.image_volumes import losing, relies_on_image, rescue, why_lost
 from holdfast.service.model import PodSpec

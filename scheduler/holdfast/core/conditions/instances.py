@@ -41,9 +41,10 @@ from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.records.failures import FORGOTTEN_SECONDS, FailureKind, LastFailure
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.moves import MovePhase
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.sizes import order_of
 from holdfast.core.records.step_status import is_stopped_for_backup, planned_tasks
+from holdfast.core.records.task_records import Task
 from holdfast.core.recovery.decision import Choice, needs_operator
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.tasks.backup_end import owing_after

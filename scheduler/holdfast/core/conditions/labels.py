@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.condition import SERVICE, Condition, condition
 from holdfast.core.conditions.name_lists import join_shortened
-from holdfast.core.records.pods import Reservation
+from holdfast.core.records.reservations import Reservation
 from holdfast.core.view import View
 
 

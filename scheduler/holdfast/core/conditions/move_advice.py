@@ -15,7 +15,8 @@ from holdfast.core.evidence.volumes import Short
 from holdfast.core.instances.activity import activities
 from holdfast.core.instances.activity_table import Activity
 from holdfast.core.records.kept_kind import has_other_kind, has_storages
-from holdfast.core.records.pods import Pod, Volume
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Volume
 from holdfast.core.view import View
 from holdfast.service.model import PodSpec, VolumeKind, VolumeSpec
 from holdfast.service.volume_kinds import LOCAL, storages_of

@@ -16,7 +16,7 @@ from holdfast.core.conditions.instance_state import recorded_instances
 from holdfast.core.conditions.name_lists import join_shortened
 from holdfast.core.placement.constraints import first_refusal
 from holdfast.core.records.index import Peers, values_at
-from holdfast.core.records.pods import Reservation
+from holdfast.core.records.reservations import Reservation
 from holdfast.core.view import View
 from holdfast.service.model import Constraint, Operator
 

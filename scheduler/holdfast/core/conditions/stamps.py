@@ -15,7 +15,8 @@ from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.condition import Condition, instance
 from holdfast.core.conditions.data import affecting
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.records.pods import Pod, Volume
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Volume
 from holdfast.core.records.stamps import WrongData
 from holdfast.core.view import View
 from holdfast_executor.contract.stamp import MOVED_AWAY, OLDER, OTHER_VOLUME

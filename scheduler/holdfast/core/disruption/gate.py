@@ -29,10 +29,6 @@ from holdfast.core.disruption.leaders.switchovers import Switchovers
 from holdfast.core.disruption.overdue import OverdueReports
 from holdfast.core.disruption.stop_rules import (
     ACTIVITY_BY_ACTION,
-    AT_ONCE,
-    CAN_START,
-    FORCE_SKIPS,
-    OF_LEADERS,
     Action,
     Denial,
     Rule,
@@ -58,19 +54,6 @@ from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.echo import NO_ECHO
 from holdfast.core.tasks.news import News
 from holdfast.service.model import PodSpec
-
-__all__ = [
-    "AT_ONCE",
-    "CAN_START",
-    "FORCE_SKIPS",
-    "OF_LEADERS",
-    "Action",
-    "Denial",
-    "Gate",
-    "Rule",
-    "StopRequest",
-    "blocked_by",
-]
 
 
 class _CachedObstacle(NamedTuple):

@@ -15,7 +15,8 @@ forgotten at a restart of the scheduler, because the master asks again.
 from collections.abc import Iterable
 from dataclasses import replace
 
-from holdfast.core.disruption.gate import OF_LEADERS, Action, Gate, Rule, StopRequest
+from holdfast.core.disruption.gate import Gate
+from holdfast.core.disruption.stop_rules import OF_LEADERS, Action, Rule, StopRequest
 from holdfast.core.effects import AcceptInverse, Call, DeclineInverse
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode

@@ -26,7 +26,7 @@ from holdfast.core.effects import Effect, Log, Reply
 from holdfast.core.records.drill_site import NO_SITE
 from holdfast.core.records.drills import Check, DrillRun, Finding, Happening, Moment, Phase, Place
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Task
+from holdfast.core.records.task_records import Task
 from holdfast.core.view import View
 from holdfast.printable import printable
 

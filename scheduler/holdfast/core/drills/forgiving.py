@@ -13,7 +13,8 @@ from dataclasses import replace
 
 from holdfast.core.drills.context import DrillContext
 from holdfast.core.records.drills import Before
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 
 
 def failure_histories(context: DrillContext) -> tuple[Before, ...]:

@@ -15,8 +15,9 @@ reservation is one that its instance has left, as after a replacement. Its tasks
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from holdfast.core.records.pods import Pod, Retired, Task
+from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.stored_service import StoredService
+from holdfast.core.records.task_records import Task
 from holdfast.core.records.writers import (
     has_external_volumes,
     unfenced_volumes,

@@ -45,7 +45,7 @@ from holdfast.core.framework.shared_names import NameClashes
 from holdfast.core.framework.strays import StrayTasks
 from holdfast.core.framework.uninstall import FrameworkUninstall
 from holdfast.core.framework.view import FrameworkView, with_removed_service
-from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.parts import Memory
 from holdfast.core.records.adoption import Adoption
 from holdfast.core.records.framework_ids import FRAMEWORK_IDS, FRAMEWORK_PATH, NONE_YET

@@ -19,10 +19,11 @@ from holdfast.core.records.causes import RESIZES
 from holdfast.core.records.leading import Switchover
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import ENDED, MovePhase
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.runs import AllResults
 from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.core.records.stored_service import StoredService
+from holdfast.core.records.task_records import Task
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import trial_plan
 

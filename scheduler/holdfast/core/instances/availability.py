@@ -15,8 +15,9 @@ from holdfast.core.instances.ownership import is_ours
 from holdfast.core.instances.pod_plans import replace_steps
 from holdfast.core.instances.replace import CREATE
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import NEVER_STARTED, Pod, Task
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import any_plan_tasks, keeps_failing, planned_tasks, serves
+from holdfast.core.records.task_records import NEVER_STARTED, Task
 from holdfast.service.model import Goal, PodSpec
 
 PATIENCE_SECONDS = 300.0

@@ -21,7 +21,8 @@ from holdfast.core.effects import KeepKey
 from holdfast.core.instances.volumes import AnyVolume, volumes_of
 from holdfast.core.records.encryption import Encryption, Keys
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Reservation, Volume
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Reservation, Volume
 from holdfast.service.model import EncryptionSpec, PodSpec, ReplicatedVolumeSpec, VolumeSpec
 from holdfast_executor.contract.causes import CANNOT_ENCRYPT
 from holdfast_executor.contract.replicated import mount_points, replicated_ids

@@ -12,8 +12,9 @@ In both cases the scheduler refuses to stop the instance on purpose, unless an o
 
 from collections.abc import Container, Sequence
 
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.stored_service import Records
+from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.image_volumes import erased_by_stop, relies_on_image, rescue
 

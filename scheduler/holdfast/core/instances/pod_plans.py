@@ -13,8 +13,9 @@ together. A task with the goal RUNNING is a *server*; the other tasks are *one-o
 from collections.abc import Collection, Mapping
 
 from holdfast.core.records.plan import Status
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import least, planned_tasks, recovery_of
+from holdfast.core.records.task_records import Task
 from holdfast.service.model import Goal, PodSpec, ServiceSpec, backup_task
 
 REPLACE = "replace"

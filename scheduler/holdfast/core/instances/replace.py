@@ -26,17 +26,11 @@ from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.contents import has_only_a_part
 from holdfast.core.records.half_restored import MARKED, is_half_restored
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import (
-    BackupSource,
-    Origin,
-    Pod,
-    Predecessor,
-    Retired,
-    Task,
-)
+from holdfast.core.records.pods import BackupSource, Origin, Pod, Predecessor, Retired
 from holdfast.core.records.preparation import spared_by_restore
 from holdfast.core.records.replicated import Replicas
 from holdfast.core.records.step_status import RESTART
+from holdfast.core.records.task_records import Task
 
 CREATE = "create"
 """The hook that runs before the very first launch of an instance."""

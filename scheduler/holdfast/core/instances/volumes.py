@@ -21,8 +21,9 @@ from typing import NamedTuple
 
 from holdfast.core.records.causes import OF_MOVES, Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Volume
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.records.reservations import Volume
 from holdfast.core.records.stored_service import StoredService
 
 AnyVolume = Volume | ReplicatedVolume

@@ -10,7 +10,7 @@ from typing import Any
 
 from holdfast.core.instances.limits import raised_limits
 from holdfast.core.launch.ports import port_mappings
-from holdfast.core.records.pods import Port
+from holdfast.core.records.reservations import Port
 from holdfast.mesos.operations import as_labels
 from holdfast.service.external_volumes import PORTWORX, external_volume_name
 from holdfast.service.model import (

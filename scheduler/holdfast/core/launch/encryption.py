@@ -14,8 +14,8 @@ from typing import Any
 
 from holdfast.core.instances.encryption import to_unlock
 from holdfast.core.records.encryption import Encryption
-from holdfast.core.records.pods import Reservation
 from holdfast.core.records.replicated import Replicas
+from holdfast.core.records.reservations import Reservation
 from holdfast.service.model import PodSpec, VolumeKind
 from holdfast_executor.contract.encryption import VolumeKey, disk_path
 from holdfast_executor.contract.replicated import replicated_ids

@@ -16,7 +16,7 @@ from holdfast.core.launch.executor_release import (
 from holdfast.core.launch.fetching import agent_uris, download_labels
 from holdfast.core.launch.inputs import NANOSECONDS, LaunchSettings
 from holdfast.core.placement.difference import Json, ReservedResources
-from holdfast.core.records.pods import Reservation
+from holdfast.core.records.reservations import Reservation
 from holdfast.mesos.operations import as_labels
 from holdfast.service.model import (
     PodSpec,

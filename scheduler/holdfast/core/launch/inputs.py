@@ -7,8 +7,9 @@ from holdfast.core.launch.backup import NO_FACTS, BackupFacts
 from holdfast.core.launch.paused import SLEEP
 from holdfast.core.placement.difference import ReservedResources
 from holdfast.core.placement.owner import USUAL_SHARE, ExecutorShare
-from holdfast.core.records.pods import Pod, Reservation
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import NO_REPLICAS, Replicas
+from holdfast.core.records.reservations import Reservation
 from holdfast.mesos.messages import AgentFeatures
 from holdfast.service.model import (
     PodSpec,

@@ -26,8 +26,9 @@ from holdfast.core.placement.difference import Json, Placement
 from holdfast.core.records.backups_in_use import why_spared
 from holdfast.core.records.causes import VACANT
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Mount, Pod, Task
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import RESTART
+from holdfast.core.records.task_records import Mount, Task
 from holdfast.core.records.turns import mode_of
 from holdfast.core.records.writers import unfenced_volumes
 from holdfast.core.replicated.attachments import mounts_for

@@ -6,7 +6,8 @@ needs that mapping, and the executor's `tcp` and `http` checks must connect to t
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from holdfast.core.records.pods import Json, Port
+from holdfast.core.records.pods import Json
+from holdfast.core.records.reservations import Port
 from holdfast.service.model import NetworkSpec, PodSpec, PortSpec, TaskSpec
 from holdfast_executor.contract.port_check import PortCheck
 

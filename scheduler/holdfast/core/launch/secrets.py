@@ -14,7 +14,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from holdfast.core.launch.mounts import in_sandbox
-from holdfast.core.records.pods import Certified, Json, Reservation, Task
+from holdfast.core.records.pods import Json
+from holdfast.core.records.reservations import Reservation
+from holdfast.core.records.task_records import Certified, Task
 from holdfast.core.shortage import PodSecrets, Signer
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import PodSpec, ServiceSpec, TaskSpec

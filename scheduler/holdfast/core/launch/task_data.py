@@ -25,7 +25,9 @@ from holdfast.core.launch.mounts import left_to_backup, with_mounts
 from holdfast.core.launch.ports import port_checks
 from holdfast.core.placement.difference import Json
 from holdfast.core.records.half_restored import made_for, source_to_text
-from holdfast.core.records.pods import Pod, Reservation, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Reservation
+from holdfast.core.records.task_records import Task
 from holdfast.service.encode import backup_features
 from holdfast.service.model import (
     Goal,

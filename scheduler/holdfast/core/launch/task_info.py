@@ -17,8 +17,8 @@ from holdfast.core.placement.difference import Json
 from holdfast.core.records.half_restored import RESTORE_LABEL
 from holdfast.core.records.packed_executor import unpacked
 from holdfast.core.records.pin_label import PIN_LABEL, pin_label
-from holdfast.core.records.pods import Task
 from holdfast.core.records.replicated import REPLICATED_LABEL
+from holdfast.core.records.task_records import Task
 from holdfast.core.records.turns import mode_of
 from holdfast.mesos.operations import as_labels
 from holdfast.service.model import (
@@ -195,17 +195,3 @@ def _port(pod: PodSpec, port: PortSpec, number: int, task_id: str) -> Json:
             labels["network-scope"] = "host" if pod.uses_host_ports else "container"
         message["labels"] = as_labels(labels)
     return message
-
-
-from holdfast.core.launch.executor_info import bare_executor_info, executor_info  # noqa: E402
-
-__all__ = [
-    "NANOSECONDS",
-    "Launch",
-    "LaunchSettings",
-    "bare_executor_info",
-    "described",
-    "discovery",
-    "executor_info",
-    "task_infos",
-]

@@ -16,8 +16,9 @@ from holdfast.agent.ceph.rules.claim import RECEIVES
 from holdfast.core.launch import secrets
 from holdfast.core.launch.containers import MESOS, task_container
 from holdfast.core.launch.encryption import as_mounted, volume_keys
+from holdfast.core.launch.executor_info import bare_executor_info
 from holdfast.core.launch.executor_release import pull_of
-from holdfast.core.launch.task_info import NANOSECONDS, LaunchSettings, bare_executor_info
+from holdfast.core.launch.inputs import NANOSECONDS, LaunchSettings
 from holdfast.core.moves import conversion
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.difference import Json, Placement
@@ -33,8 +34,9 @@ from holdfast.core.records.moves import (
     TransferTask,
 )
 from holdfast.core.records.packed_executor import unpacked
-from holdfast.core.records.pods import Pod, Reservation
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.records.reservations import Reservation
 from holdfast.core.replicated.attachments import mounts_of
 from holdfast.core.shortage import PodSecrets
 from holdfast.mesos import operations

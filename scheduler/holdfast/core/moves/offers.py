@@ -28,7 +28,7 @@ from holdfast.core.instances.activity_table import OF_PEERS, WAIT, Activity
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.encryption import keys_to_make
 from holdfast.core.launch.executor_release import checks_stamps
-from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.moves import conversion, launch
 from holdfast.core.moves.obstacles import why_key_missing, why_not_copyable, why_source_disk_full
 from holdfast.core.offers.agent_features import Inspections

@@ -11,7 +11,7 @@ copy. A task that fails reports a code for the cause (`fault`).
 from dataclasses import dataclass, replace
 
 from holdfast.core.records.moves import Move, TransferTask
-from holdfast.core.records.pods import UNCERTAIN
+from holdfast.core.records.task_records import UNCERTAIN
 from holdfast.core.replicated.failover import driver_error
 from holdfast.core.tasks.tracker import TOLERANCE_SECONDS
 from holdfast.mesos.messages import TaskState

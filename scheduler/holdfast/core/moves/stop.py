@@ -6,7 +6,8 @@ instance to be down. That downtime is the move's *pause*.
 
 from dataclasses import replace
 
-from holdfast.core.disruption.gate import Action, Gate, Rule, StopRequest
+from holdfast.core.disruption.gate import Gate
+from holdfast.core.disruption.stop_rules import Action, Rule, StopRequest
 from holdfast.core.plans.actions import Stop
 from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.records.causes import MOVING

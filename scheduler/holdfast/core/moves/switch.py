@@ -20,7 +20,9 @@ from holdfast.core.records.causes import HALF_COPY, KEPT_TARGET, Cause, CauseCod
 from holdfast.core.records.contents import discard
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move, MovePhase
-from holdfast.core.records.pods import Pod, Retired, Task, Volume
+from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.reservations import Volume
+from holdfast.core.records.task_records import Task
 from holdfast.core.replicated.copies import keep_copies
 from holdfast.service.instance_names import task_id, type_and_index
 from holdfast.service.model import VolumeKind

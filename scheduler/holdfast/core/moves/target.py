@@ -20,7 +20,8 @@ from holdfast.core.placement.owner import USUAL_SHARE
 from holdfast.core.records.index import Place
 from holdfast.core.records.kept_kind import with_kept_kind
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Reservation, Volume
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Reservation, Volume
 from holdfast.core.records.sizes import as_ordered
 from holdfast.core.records.stored_service import StoredService
 from holdfast.service.instance_names import type_of

@@ -20,7 +20,8 @@ from holdfast.core.offers.resizing import Resizing
 from holdfast.core.placement.owner import Owner
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Reservation
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Reservation
 
 
 @dataclass(slots=True)

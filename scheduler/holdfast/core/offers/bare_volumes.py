@@ -10,7 +10,8 @@ So if an agent offers only the volumes for BARE_SECONDS, the launch reserves the
 
 from holdfast.core.placement.evaluate import has_volumes, missing_parts
 from holdfast.core.placement.pool import AgentPool
-from holdfast.core.records.pods import Pod, Reservation
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Reservation
 
 BARE_SECONDS = 10.0
 """How long an agent must offer all volumes of an instance without its cpus, memory or ports, before

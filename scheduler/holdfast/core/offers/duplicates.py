@@ -32,7 +32,7 @@ from holdfast.core.placement.difference import Json
 from holdfast.core.placement.owner import POD, RESOURCE_ID
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Reservation
+from holdfast.core.records.reservations import Reservation
 from holdfast.core.volumes.duplicate import (
     ID_PREFIX,
     Duplicate,

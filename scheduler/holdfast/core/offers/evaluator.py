@@ -20,8 +20,8 @@ from math import inf
 
 from holdfast.core.instances.half_restored import restore_labels
 from holdfast.core.instances.requirement import Requirement
+from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.launch.launcher import Launcher
-from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.answers import NeededAgents, answer_offers
 from holdfast.core.offers.attempt import Attempt, Matching

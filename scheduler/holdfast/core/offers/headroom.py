@@ -25,7 +25,8 @@ from holdfast.core.placement.evaluate import lacking
 from holdfast.core.placement.owner import ExecutorShare, role_for
 from holdfast.core.placement.pool import AgentPool, Free, PoolKey
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Reservation
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Reservation
 from holdfast.mesos.scalars import scalar_text
 from holdfast.service.model import PodSpec
 

@@ -20,7 +20,7 @@ from holdfast.core.placement.constraints import Refusal, crowding, first_refusal
 from holdfast.core.placement.difference import Placement
 from holdfast.core.placement.pool import AgentPool, PoolKey
 from holdfast.core.records.index import Index, Peers, values_at
-from holdfast.core.records.pods import Reservation
+from holdfast.core.records.reservations import Reservation
 from holdfast.service.model import Constraint, Operator, PodSpec
 
 Ask = Callable[[AgentPool], Placement | Refusal]

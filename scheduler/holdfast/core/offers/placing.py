@@ -18,7 +18,8 @@ from holdfast.core.placement.difference import Placement
 from holdfast.core.placement.evaluate import join, resume
 from holdfast.core.placement.owner import role_for
 from holdfast.core.placement.pool import AgentPool, PoolKey
-from holdfast.core.records.pods import Pod, Reservation
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Reservation
 
 # The ways in which an instance starts, as phrases for the log.
 JOINING = "in its running executor"

@@ -24,7 +24,8 @@ from holdfast.core.placement.evaluate import missing_parts
 from holdfast.core.placement.owner import MARATHON_GUARD_LABEL
 from holdfast.core.placement.pool import AgentPool, pools
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Reservation, Retired
+from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.reservations import Reservation
 from holdfast.mesos import operations
 from holdfast.mesos.messages import NEW_KEY, RESOURCE_ID, Json, Resource
 

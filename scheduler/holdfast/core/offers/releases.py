@@ -11,7 +11,7 @@ So a resource that is offered again after its release is left alone for BLOCK_SE
 
 from typing import NamedTuple
 
-from holdfast.core.records.pods import Reservation
+from holdfast.core.records.reservations import Reservation
 from holdfast.mesos.messages import Resource
 
 AGAIN_SECONDS = 130.0

@@ -21,7 +21,8 @@ from holdfast.core.placement.evaluate import growth_operations, has_volumes
 from holdfast.core.placement.owner import Owner
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Reservation
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Reservation
 from holdfast.core.volumes.shrink import Shrinking
 
 PARTIAL_OFFER_SECONDS = 3.0

@@ -22,7 +22,8 @@ from holdfast.core.events import AgentFailed
 from holdfast.core.placement.evaluate import has_volumes, missing_parts
 from holdfast.core.placement.pool import AgentPool, pools
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Mount, Pod, Retired, Task
+from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.task_records import Mount, Task
 from holdfast.core.records.writers import awaits_unmount, has_external_volumes
 from holdfast.core.tasks.status import ended_by_agent
 from holdfast.mesos.messages import Offer, TaskState

@@ -26,7 +26,9 @@ from holdfast.core.placement.owner import RESOURCE_ID
 from holdfast.core.placement.pool import AgentPool, pools
 from holdfast.core.records.causes import BACK_AS_ANOTHER
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import UNCERTAIN, Pod, Reservation, Retired
+from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.reservations import Reservation
+from holdfast.core.records.task_records import UNCERTAIN
 from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.volumes.duplicate import is_same_host
 from holdfast.mesos.messages import Offer, TaskState, TaskStatus

@@ -19,7 +19,7 @@ from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.disks import choose_disks
 from holdfast.core.placement.owner import Owner
 from holdfast.core.placement.pool import AgentPool, Free, PoolKey
-from holdfast.core.records.pods import Reservation, Seen, Volume
+from holdfast.core.records.reservations import Reservation, Seen, Volume
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Resource
 from holdfast.service.model import PodSpec, VolumeSpec

@@ -37,7 +37,7 @@ from holdfast.core.placement.ports import OWN_ADDRESS_PORTS as OWN_ADDRESS_PORTS
 from holdfast.core.placement.ports import assign_ports
 from holdfast.core.records.encryption import Encryption
 from holdfast.core.records.index import Peers
-from holdfast.core.records.pods import Port, Reservation, Seen, Volume
+from holdfast.core.records.reservations import Port, Reservation, Seen, Volume
 from holdfast.mesos import operations
 from holdfast.mesos.scalars import scalar_text
 from holdfast.service.model import PodSpec, TaskSpec, VolumeKind, VolumeSpec

@@ -13,8 +13,8 @@ from collections.abc import Iterable, Iterator
 
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.records.index import Peers, Place, values_at
-from holdfast.core.records.pods import Reservation, Volume
 from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.records.reservations import Reservation, Volume
 from holdfast.service.model import PodSpec
 from holdfast.service.policy.breach import Breach, Rule
 from holdfast.service.policy.definition import of_stores

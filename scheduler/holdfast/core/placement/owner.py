@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from holdfast.core.records.encryption import ENCRYPTION_LABEL
-from holdfast.core.records.pods import Reservation, Volume
+from holdfast.core.records.reservations import Reservation, Volume
 from holdfast.mesos import messages, operations
 from holdfast.service.model import ANY_ROLE, ServiceSpec
 from holdfast.service.policy.guardrails import Guardrails

@@ -15,7 +15,7 @@ from typing import NamedTuple, TypeVar
 
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.owner import RESOURCE_ID
-from holdfast.core.records.pods import Reservation, Seen, Volume
+from holdfast.core.records.reservations import Reservation, Seen, Volume
 from holdfast.mesos.messages import Offer, Resource
 from holdfast.mesos.scalars import scalar_text
 from holdfast.service.model import ANY_ROLE

@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterable, Sequence
 
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.pool import Free
-from holdfast.core.records.pods import Port
+from holdfast.core.records.reservations import Port
 from holdfast.service.model import PodSpec, PortRange, PortSpec
 
 OWN_ADDRESS_PORTS = (1025, 2025)

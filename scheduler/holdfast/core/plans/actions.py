@@ -16,8 +16,9 @@ from functools import lru_cache
 from holdfast.core.launch.executor_release import lacks_in_words
 from holdfast.core.plans.older_executor import MissingFeatures, executor_lack
 from holdfast.core.records.causes import RESIZES, Cause, CauseCode, has_code
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import Aim, is_delayed, is_done, is_spared, is_under_way
+from holdfast.core.records.task_records import Task
 from holdfast.core.tasks.cause import how_failed
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import executor_changed

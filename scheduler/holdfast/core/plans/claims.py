@@ -16,7 +16,7 @@ from collections.abc import Container, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from functools import lru_cache
 
-from holdfast.core.disruption.gate import Action
+from holdfast.core.disruption.stop_rules import Action
 from holdfast.core.instances.availability import has_arrived
 from holdfast.core.instances.pod_plans import LEAVE, replace_steps
 from holdfast.core.instances.requirement import Reason, Requirement

@@ -13,7 +13,7 @@ from collections.abc import Collection, Iterable, Iterator
 from sortedcontainers import SortedSet
 
 from holdfast.core.disruption.disruption_budget import DownInstances
-from holdfast.core.disruption.gate import Action
+from holdfast.core.disruption.stop_rules import Action
 from holdfast.core.plans.progress import ProgressTracker
 from holdfast.core.plans.work_queue import wanted_pod
 from holdfast.core.records.causes import RESIZES

@@ -12,7 +12,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from holdfast.core.disruption.cordon import rest_reason
-from holdfast.core.disruption.gate import Action, Gate, StopRequest
+from holdfast.core.disruption.gate import Gate
+from holdfast.core.disruption.stop_rules import Action, StopRequest
 from holdfast.core.instances.activity import obstacle
 from holdfast.core.instances.activity_table import NEW_DATA, Activity
 from holdfast.core.instances.requirement import Reason, Requirement, WorkResult

@@ -11,7 +11,8 @@ the gate itself.
 from collections.abc import Callable, Container, Iterable
 from dataclasses import replace
 
-from holdfast.core.disruption.gate import Action, Gate, StopRequest
+from holdfast.core.disruption.gate import Gate
+from holdfast.core.disruption.stop_rules import Action, StopRequest
 from holdfast.core.instances.copies import noting_peers
 from holdfast.core.instances.pod_plans import LEAVE
 from holdfast.core.instances.replace import what_is_kept

@@ -15,7 +15,8 @@ from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from holdfast.core.disruption.doubts import Doubts
-from holdfast.core.disruption.gate import OF_LEADERS, Denial, Gate, Rule
+from holdfast.core.disruption.gate import Gate
+from holdfast.core.disruption.stop_rules import OF_LEADERS, Denial, Rule
 from holdfast.core.instances.requirement import NOTHING, Reason, WorkResult
 from holdfast.core.plans.work_queue import Rank, WorkQueue
 from holdfast.core.records.pods import Pod

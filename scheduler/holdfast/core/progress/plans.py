@@ -18,7 +18,7 @@ from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY
 from holdfast.core.progress.item import WorkItem
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.plan import AT_WORK, ONE_BY_ONE, UNDER_WAY, Plan, Status, Step
-from holdfast.core.records.pods import Task
+from holdfast.core.records.task_records import Task
 from holdfast.core.view import View
 
 OVERDUE_FACTOR = 3.0

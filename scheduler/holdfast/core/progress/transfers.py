@@ -14,7 +14,8 @@ from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.plans.derive import RECOVERY
 from holdfast.core.progress.item import Unit, WorkItem, size
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.core.records.turns import mode_of
 from holdfast.core.tasks.progress import Report
 from holdfast.core.view import View

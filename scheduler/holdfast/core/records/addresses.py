@@ -7,7 +7,8 @@ Templates and URLs use these variables. For the instance `db-0` they are `DB_0_I
 
 from collections.abc import Mapping
 
-from holdfast.core.records.pods import Pod, Reservation
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Reservation
 from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.task_env import Domains, env_name, service_domain
 

@@ -13,8 +13,9 @@ from typing import Protocol
 from holdfast.core.records.causes import KEPT, SHARED, Cause, CauseCode
 from holdfast.core.records.half_restored import MARKED, is_half_restored
 from holdfast.core.records.index import Index
-from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Volume
+from holdfast.core.records.pods import DestroyIntent, Pod, Retired
 from holdfast.core.records.replicated import ReplicatedRecords
+from holdfast.core.records.reservations import Volume
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import VolumeKind
 

@@ -33,22 +33,17 @@ from holdfast.core.records.failures import FAILURE
 from holdfast.core.records.packed_executor import packed, unpacked
 from holdfast.core.records.pods import (
     Adopting,
-    Certified,
     DestroyIntent,
-    Mount,
     Origin,
     Pod,
-    Port,
     Predecessor,
-    Reservation,
     Retired,
-    Seen,
     Stage,
-    Task,
-    Volume,
 )
 from holdfast.core.records.replicated import FEATURE
+from holdfast.core.records.reservations import Port, Reservation, Seen, Volume
 from holdfast.core.records.stamps import NO_STAMP, stamp_from_json, stamp_to_json
+from holdfast.core.records.task_records import Certified, Mount, Task
 from holdfast.mesos.messages import TaskState
 from holdfast.releases import REQUIRES
 from holdfast.service.model import ANY_ROLE

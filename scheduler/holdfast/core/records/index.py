@@ -22,7 +22,8 @@ from immutables import Map
 
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.moves import Move
-from holdfast.core.records.pods import BackupSource, Pod, Reservation, Retired
+from holdfast.core.records.pods import BackupSource, Pod, Retired
+from holdfast.core.records.reservations import Reservation
 from holdfast.service.instance_names import type_of
 
 

@@ -22,8 +22,10 @@ from holdfast.core.records.encode import (
     reservation_from_json,
     reservation_to_json,
 )
-from holdfast.core.records.pods import DEAD, UNCERTAIN, Pod, Reservation
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import FEATURE
+from holdfast.core.records.reservations import Reservation
+from holdfast.core.records.task_records import DEAD, UNCERTAIN
 from holdfast.mesos.messages import TaskState
 from holdfast.releases import REQUIRES
 

@@ -7,7 +7,8 @@ records in memory, keeps these groups. They are not stored.
 
 from collections.abc import Hashable, Iterable, Mapping
 
-from holdfast.core.records.pods import NEVER_STARTED, Pod
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import NEVER_STARTED
 
 
 class PodKinds:

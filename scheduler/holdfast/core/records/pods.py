@@ -22,43 +22,13 @@ from immutables import Map
 from holdfast.codec import OMIT_EMPTY, OMIT_NONE
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.groups import Group, group_of
-from holdfast.core.records.reservations import Port, Reservation, Seen, Volume
+from holdfast.core.records.reservations import Port, Reservation, Volume
 from holdfast.core.records.task_records import (
-    DEAD,
     NEVER_STARTED,
-    UNCERTAIN,
-    Certified,
-    Mount,
     Task,
 )
 from holdfast.service.model import PodSpec, ServiceSpec, backup_task
 from holdfast_executor.contract.replicated import replicated_ids
-
-# The parts of an instance's record can also be imported from this module.
-__all__ = [
-    "DEAD",
-    "NEVER_STARTED",
-    "NO_SOURCES",
-    "UNCERTAIN",
-    "Adopting",
-    "BackupSource",
-    "Certified",
-    "DestroyIntent",
-    "Home",
-    "Json",
-    "Mount",
-    "Origin",
-    "Pod",
-    "Port",
-    "Predecessor",
-    "Reservation",
-    "Retired",
-    "Seen",
-    "Stage",
-    "Task",
-    "Volume",
-    "surplus",
-]
 
 Json = Mapping[str, Any]
 

@@ -16,7 +16,8 @@ from typing import Protocol
 
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.plan import Status
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, PodSpec, ServiceSpec, TaskSpec
 

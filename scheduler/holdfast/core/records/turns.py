@@ -18,7 +18,8 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core.records.pods import BackupSource, Pod, Task
+from holdfast.core.records.pods import BackupSource, Pod
+from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import BackupSpec, backup_task, trial_plan
 

@@ -38,7 +38,7 @@ from math import inf
 from typing import NamedTuple
 
 from holdfast.core.effects import Log
-from holdfast.core.records.pods import DEAD, UNCERTAIN
+from holdfast.core.records.task_records import DEAD, UNCERTAIN
 from holdfast.mesos.messages import TaskStatus
 
 ROLL_CALL = "roll-call"

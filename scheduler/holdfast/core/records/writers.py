@@ -17,8 +17,9 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from holdfast.core.records.pods import Mount, Pod, Retired, Task
+from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.stored_service import Records
+from holdfast.core.records.task_records import Mount, Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.external_volumes import writable_volumes
 from holdfast.service.instance_names import type_and_index

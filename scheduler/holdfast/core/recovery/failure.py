@@ -15,7 +15,8 @@ from enum import StrEnum
 
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.maintenance import Window
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, PodSpec
 

@@ -21,7 +21,8 @@ reports the agent as lost, and by default every 15 minutes.
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
-from holdfast.core.disruption.gate import Action, Gate, StopRequest
+from holdfast.core.disruption.gate import Gate
+from holdfast.core.disruption.stop_rules import Action, StopRequest
 from holdfast.core.instances.availability import away_since
 from holdfast.core.instances.replace import ORDERED, before_last_move, replace_pod
 from holdfast.core.instances.requirement import Reason

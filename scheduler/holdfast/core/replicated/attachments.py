@@ -19,8 +19,10 @@ from holdfast.core.placement.difference import Placement
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import NEVER_STARTED, Pod, Reservation
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.records.reservations import Reservation
+from holdfast.core.records.task_records import NEVER_STARTED
 from holdfast.core.replicated.near_copy import host_of, zone_of
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import PodSpec

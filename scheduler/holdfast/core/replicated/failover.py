@@ -21,7 +21,8 @@ from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Retired, Task
+from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.task_records import Task
 from holdfast.core.replicated.near_copy import pass_over
 from holdfast.mesos.messages import TaskState
 from holdfast.service.hostnames import hostname_warning

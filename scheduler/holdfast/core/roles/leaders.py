@@ -19,7 +19,8 @@ from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.pacing import take
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Stored
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.core.roles.election import (
     Answer,
     Election,

@@ -12,7 +12,7 @@ to another agent.
 from dataclasses import replace
 
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Reservation
+from holdfast.core.records.reservations import Reservation
 from holdfast.core.stamps.reports import with_reported_stamps
 from holdfast_executor.contract.stamp import StampCheck
 

@@ -23,9 +23,11 @@ from holdfast.core.effects import Log
 from holdfast.core.errors import Conflict
 from holdfast.core.instances.volumes import put_volume
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Task, Volume
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.preparation import note_outdated
+from holdfast.core.records.reservations import Volume
 from holdfast.core.records.stamps import StampRecord, WrongData
+from holdfast.core.records.task_records import Task
 from holdfast.core.stamps.reports import newest_record, on_unknown_launch
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast_executor.contract.stamp import (

@@ -18,8 +18,9 @@ from holdfast.core.effects import Log
 from holdfast.core.instances.volumes import put_volume
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.observed import Observed
-from holdfast.core.records.pods import Pod, Reservation, Volume
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.preparation import note_outdated
+from holdfast.core.records.reservations import Reservation, Volume
 from holdfast.core.records.stamps import StampRecord, WrongData
 from holdfast.mesos.messages import TaskStatus
 from holdfast_executor.contract.stamp import OLDER, RIGHT, UNKNOWN_LAUNCH, Stamp, judge

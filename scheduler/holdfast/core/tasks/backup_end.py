@@ -17,7 +17,8 @@ from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.failures import FailureKind
-from holdfast.core.records.pods import NEVER_STARTED, Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import NEVER_STARTED, Task
 from holdfast.core.records.turns import mode_of
 from holdfast.core.tasks.status import FROM_EXECUTOR
 from holdfast.mesos.messages import TaskState

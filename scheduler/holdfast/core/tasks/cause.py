@@ -20,7 +20,8 @@ from holdfast.agent.ceph.rules.faults import Fault, error_in
 from holdfast.core.instances.limits import raised_limits
 from holdfast.core.records.causes import Cause, CauseCode, reported
 from holdfast.core.records.failures import FailureKind, LastFailure, next_failure
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.core.tasks.missing import not_started, with_remedy
 from holdfast.core.tasks.normal_end import normal_end
 from holdfast.mesos.messages import TaskState, TaskStatus

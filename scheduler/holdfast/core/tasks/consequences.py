@@ -24,7 +24,8 @@ from holdfast.core.instances.pod_plans import has_taken_over
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.core.tasks.launch_errors import request_launch_error
 from holdfast.core.tasks.normal_end import normal_end
 from holdfast.core.tasks.volume_faults import record_missing_volume

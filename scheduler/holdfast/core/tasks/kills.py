@@ -16,7 +16,8 @@ from math import inf
 
 from holdfast.core.pacing import SLICE, Alarms, take
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 
 AGAIN_SECONDS = 5.0

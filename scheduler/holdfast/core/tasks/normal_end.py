@@ -11,7 +11,7 @@ The log and the API use this module, so that they do not show these ends as prob
 
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.records.causes import CauseCode
-from holdfast.core.records.pods import Task
+from holdfast.core.records.task_records import Task
 from holdfast.core.records.turns import is_check
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.status_signs import exit_code_in

@@ -31,7 +31,8 @@ from holdfast.core.evidence.checks import Health
 from holdfast.core.instances.requirement import Reason
 from holdfast.core.records.fetched import fetched_by_agent
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.core.tasks.cause import how_failed
 from holdfast.core.tasks.status import STEADY_SECONDS
 from holdfast.mesos.messages import TaskState, TaskStatus

@@ -28,7 +28,9 @@ from holdfast.core.evidence.checks import (
 from holdfast.core.evidence.volumes import measured_after
 from holdfast.core.instances.volumes import find_in_use
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Task, Volume
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Volume
+from holdfast.core.records.task_records import Task
 from holdfast.core.stamps.reports import note_report_stamp
 from holdfast.core.tasks.cause import CHECKED, HEALTH_CHECKED, LONGEST, message_for_record
 from holdfast.core.tasks.encryption import (

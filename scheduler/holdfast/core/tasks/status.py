@@ -24,8 +24,9 @@ from dataclasses import dataclass, replace
 
 from holdfast.core.effects import AcknowledgeOperation
 from holdfast.core.records.causes import DRAINED, Cause
-from holdfast.core.records.pods import NEVER_STARTED, UNCERTAIN, Mount, Pod, Task
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import at_goal
+from holdfast.core.records.task_records import NEVER_STARTED, UNCERTAIN, Mount, Task
 from holdfast.core.tasks.cause import (
     CHECKED,
     HEALTH_CHECKED,

@@ -20,7 +20,7 @@ from dataclasses import replace
 from holdfast.core.effects import Log
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import RECEIVER, TRANSFER_PREFIX, Move, TransferTask
-from holdfast.core.records.pods import DEAD
+from holdfast.core.records.task_records import DEAD
 from holdfast.core.records.unrecorded import runs
 from holdfast.core.stamps.mismatches import record_mismatches
 from holdfast.core.stamps.reports import (

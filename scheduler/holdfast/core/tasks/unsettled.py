@@ -15,7 +15,8 @@ agent when Mesos reports the failure of an agent or of an executor.
 from collections.abc import Iterable, Iterator
 
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import DEAD, Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import DEAD, Task
 from holdfast.core.records.writers import unfenced_volumes
 from holdfast.core.tasks.transfers import live_transfer_ids
 from holdfast.mesos.messages import TaskState

@@ -16,7 +16,7 @@ from dataclasses import replace
 
 from holdfast.core.instances.volumes import put_volume
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Volume
+from holdfast.core.records.reservations import Volume
 from holdfast_executor.contract.volume_use import DENIED, NO_SPACE, READ_ONLY, VANISHED, VolumeState
 
 

@@ -19,7 +19,8 @@ from holdfast.core.backups.tasks import forgive
 from holdfast.core.plans.derive import custom_overrides
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.core.records.triggers import PlanRun, RunState, Trigger, TriggerRecord
 from holdfast.core.tasks.tracker import TOLERANCE_SECONDS
 from holdfast.core.triggers.growth import deployed_counts, has_grown

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 
 from holdfast.core.placement.guardrails import spreads
 from holdfast.core.records.index import values_at
-from holdfast.core.records.pods import Reservation
+from holdfast.core.records.reservations import Reservation
 from holdfast.core.records.stored_service import StoredService
 from holdfast.inputs.problems import Problem
 from holdfast.service.model import PodSpec, ServiceSpec

@@ -14,8 +14,9 @@ import shlex
 from collections.abc import Iterator
 
 from holdfast.core.instances.pod_plans import LEAVE
-from holdfast.core.records.pods import NEVER_STARTED, Pod, Task
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.stored_service import Records
+from holdfast.core.records.task_records import NEVER_STARTED, Task
 from holdfast.inputs.problems import Kind, Problem
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import KEEP

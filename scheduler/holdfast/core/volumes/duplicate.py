@@ -11,7 +11,8 @@ from dataclasses import dataclass
 from typing import NamedTuple, Protocol, Self
 
 from holdfast.core.placement.owner import SERVICE
-from holdfast.core.records.pods import Pod, Reservation
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Reservation
 from holdfast.mesos.messages import Resource
 
 ID_PREFIX = "duplicate-"

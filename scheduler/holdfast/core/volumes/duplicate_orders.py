@@ -19,7 +19,9 @@ from holdfast.core.placement.guardrails import forbidden_location
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import BEFORE_SWITCH
-from holdfast.core.records.pods import DestroyIntent, Pod, Reservation, Retired, Task
+from holdfast.core.records.pods import DestroyIntent, Pod, Retired
+from holdfast.core.records.reservations import Reservation
+from holdfast.core.records.task_records import Task
 from holdfast.core.records.unrecorded import WAY_BACK
 from holdfast.core.records.writers import may_write
 from holdfast.core.volumes.duplicate import Duplicate

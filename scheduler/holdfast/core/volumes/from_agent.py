@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
 from holdfast.core.disruption.cordon import closed
-from holdfast.core.disruption.gate import Rule
+from holdfast.core.disruption.stop_rules import Rule
 from holdfast.core.errors import CommandRefused, Conflict
 from holdfast.core.instances.activity import activities
 from holdfast.core.instances.activity_table import NEW_DATA
@@ -36,8 +36,10 @@ from holdfast.core.placement.pool import AgentPool, pools
 from holdfast.core.records.causes import STARTS_EMPTY, VACANT, Cause, CauseCode
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Reservation, Retired, Task
+from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.preparation import unless_new
+from holdfast.core.records.reservations import Reservation
+from holdfast.core.records.task_records import Task
 from holdfast.core.records.writers import may_write
 from holdfast.core.replicated.supply import settle_found
 from holdfast.core.volumes.give_back import Former, MayStop

@@ -13,7 +13,7 @@ from collections.abc import Callable, Collection, Container, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
-from holdfast.core.disruption.gate import FORCE_SKIPS, Action, Rule
+from holdfast.core.disruption.stop_rules import FORCE_SKIPS, Action, Rule
 from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.instances.encryption import missing_key
 from holdfast.core.instances.replace import replace_pod

@@ -11,7 +11,8 @@ from typing import NamedTuple
 from holdfast.core.placement.constraints import rule_of
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.contents import is_disposable
-from holdfast.core.records.pods import Retired, Volume
+from holdfast.core.records.pods import Retired
+from holdfast.core.records.reservations import Volume
 
 
 class _Candidate(NamedTuple):

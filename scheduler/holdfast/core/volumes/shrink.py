@@ -17,7 +17,8 @@ from holdfast.core.instances.volumes import AnyVolume
 from holdfast.core.placement.difference import Json, sized
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Volume
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Volume
 from holdfast.core.records.sizes import OrderedSize, size_key
 from holdfast.core.volumes.grow import follow_sizes, stop_growing, take_back
 from holdfast.core.volumes.named import find_volumes, specs_of

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.core.disruption.gate import Action, Rule
+from holdfast.core.disruption.stop_rules import Action, Rule
 from holdfast.core.moves import runner, switch
 from holdfast.core.moves.runner import MoveRunner
 from holdfast.core.offers.unreachable_agents import UnreachableAgents

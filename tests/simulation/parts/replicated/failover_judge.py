@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.encode import retired_from_json
 from holdfast.core.records.moves import MOVES, Move, move_from_json
-from holdfast.core.records.pods import Pod, Reservation, Retired
+from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.reservations import Reservation
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import NearReplica
 from holdfast.state.store import Writes

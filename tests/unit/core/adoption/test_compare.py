@@ -9,7 +9,7 @@ from holdfast.core.adoption.compare import compare
 from holdfast.core.adoption.labels import Holding, calls_to_adopt
 from holdfast.core.placement.owner import Owner
 from holdfast.core.records.adoption import OldScheduler
-from holdfast.core.records.pods import Reservation
+from holdfast.core.records.reservations import Reservation
 from holdfast.service.policy.guardrails import Guardrails
 from holdfast.service.policy.model import DataClass, SitePolicy
 from tests.unit.core.adoption.made_up import DATA, reserved, service, survey

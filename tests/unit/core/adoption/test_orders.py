@@ -13,8 +13,9 @@ from holdfast.core.errors import Conflict
 from holdfast.core.instances.replace import replace_pod
 from holdfast.core.records.adoption import Adoption
 from holdfast.core.records.load import open_ledger
-from holdfast.core.records.pods import Stage, Task
+from holdfast.core.records.pods import Stage
 from holdfast.core.records.survey import OldTask
+from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from tests.unit.core.adoption.made_up import DATA, SOURCE, reserved, service, survey
 

@@ -8,7 +8,7 @@ import pytest
 
 import holdfast
 from holdfast.core.disruption.disruption_budget import exceeds
-from holdfast.core.disruption.gate import FORCE_SKIPS, Action, Rule, StopRequest
+from holdfast.core.disruption.stop_rules import FORCE_SKIPS, Action, Rule, StopRequest
 from holdfast.core.plans.work_queue import HeldBack
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.service.disruption_model import DisruptionCheck

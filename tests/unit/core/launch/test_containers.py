@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core.launch.containers import executor_container, task_container
-from holdfast.core.records.pods import Port
+from holdfast.core.records.reservations import Port
 from holdfast.service.external_volumes import external_volume_name
 from holdfast.service.model import (
     AccessMode,

@@ -7,7 +7,7 @@ from holdfast.core import events as ev
 from holdfast.core import orders as od
 from holdfast.core.launch.secrets import certificates, has_references, secrets, with_references
 from holdfast.core.records.plan import Status
-from holdfast.core.records.pods import Reservation
+from holdfast.core.records.reservations import Reservation
 from holdfast.core.shortage import PodSecrets, Shortage
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import executor_changed

@@ -5,19 +5,16 @@ from typing import Any
 
 import pytest
 
-from holdfast.core.launch.task_info import (
-    Launch,
-    LaunchSettings,
-    discovery,
-    executor_info,
-    task_infos,
-)
+from holdfast.core.launch.executor_info import executor_info
+from holdfast.core.launch.inputs import Launch, LaunchSettings
+from holdfast.core.launch.task_info import discovery, task_infos
 from holdfast.core.placement.difference import Placement
 from holdfast.core.placement.evaluate import place
 from holdfast.core.placement.owner import Owner
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.index import Peers
-from holdfast.core.records.pods import Certified, Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Certified, Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import running_part
 from holdfast.service.encode import pod_config_id

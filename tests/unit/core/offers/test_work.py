@@ -18,7 +18,8 @@ from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import open_ledger
-from holdfast.core.records.pods import Pod, Retired, Task
+from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from tests.unit.core.made_up_offers import offer, service
 from tests.unit.core.placement.test_records import HELD

@@ -7,7 +7,7 @@ from typing import Any
 from holdfast.core.placement.difference import Placement
 from holdfast.core.placement.owner import Owner
 from holdfast.core.placement.pool import AgentPool, PoolKey, pools
-from holdfast.core.records.pods import Reservation
+from holdfast.core.records.reservations import Reservation
 from holdfast.mesos.operations import accepting
 from holdfast.mesos.parse import parse_offer
 from holdfast.service.model import (

@@ -3,7 +3,9 @@
 from dataclasses import replace
 
 from holdfast.core.records.encode import pod_from_json, pod_to_json
-from holdfast.core.records.pods import Pod, Port, Reservation, Seen, Task, Volume
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Port, Reservation, Seen, Volume
+from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import VolumeKind
 from holdfast.upgrade.format2 import to_format_3

@@ -12,7 +12,8 @@ from holdfast.core.placement.evaluate import join, place, resume
 from holdfast.core.placement.owner import role_for
 from holdfast.core.records.encode import pod_from_json, pod_to_json
 from holdfast.core.records.index import Peers
-from holdfast.core.records.pods import Pod, Reservation
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.reservations import Reservation
 from holdfast.service.model import (
     ANY_ROLE,
     PodSpec,

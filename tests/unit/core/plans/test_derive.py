@@ -10,7 +10,9 @@ from holdfast.core.plans.derive_decommission import decommission_plan
 from holdfast.core.plans.derive_recovery import recovery_plan
 from holdfast.core.records.overrides import Canary, PlanOverrides
 from holdfast.core.records.plan import Plan, Status
-from holdfast.core.records.pods import Pod, Reservation, Task, Volume, surplus
+from holdfast.core.records.pods import Pod, surplus
+from holdfast.core.records.reservations import Reservation, Volume
+from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (
     Goal,

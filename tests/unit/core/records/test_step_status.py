@@ -7,7 +7,7 @@ import pytest
 
 from holdfast.core.instances.replace import RESTARTED
 from holdfast.core.records.plan import Status
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import (
     RESTART,
     Aim,
@@ -21,6 +21,7 @@ from holdfast.core.records.step_status import (
     task_status,
     unwell,
 )
+from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (
     Goal,

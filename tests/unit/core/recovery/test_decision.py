@@ -7,8 +7,10 @@ import pytest
 
 from holdfast.core.instances.replace import RESTARTED
 from holdfast.core.records.causes import DRAINED
-from holdfast.core.records.pods import Pod, Reservation, Task
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.replacements import HISTORY, ReplacementHistory
+from holdfast.core.records.reservations import Reservation
+from holdfast.core.records.task_records import Task
 from holdfast.core.recovery.decision import Choice, RecoveryDecision, RecoveryInputs, verdict
 from holdfast.core.recovery.failure import Failure, FailureCause, failure_of
 from holdfast.mesos.messages import TaskState

@@ -10,7 +10,8 @@ from holdfast.core import events as ev
 from holdfast.core import orders as od
 from holdfast.core.commands.news import WAIT_SECONDS
 from holdfast.core.errors import Outcome
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.core.tasks.readiness import LISTENING_SECONDS, PAUSE_SECONDS
 from holdfast.core.tasks.tracker import not_from_the_future
 from holdfast.engine.inbox import MAX_WEIGHT_PER_STEP

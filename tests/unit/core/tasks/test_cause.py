@@ -12,7 +12,8 @@ from holdfast.core.records.failures import (
     LastFailure,
     next_failure,
 )
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.core.tasks.cause import cause, fetch_failed, how_failed, instance_cause, kind_of
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.parse import parse_task_status

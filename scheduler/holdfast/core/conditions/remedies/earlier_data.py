@@ -32,8 +32,10 @@ from holdfast.core.records.contents import is_disposable
 from holdfast.core.records.groups import returns_alone
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.index import Peers
-from holdfast.core.records.pods import Pod, Retired, Task, Volume
+from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.reservations import Volume
 from holdfast.core.records.runs import ResultCode
+from holdfast.core.records.task_records import Task
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of

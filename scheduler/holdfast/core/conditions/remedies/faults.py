@@ -17,7 +17,8 @@ from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.crash_loop import CrashLoop, crash_loop
 from holdfast.core.instances.ownership import may_be_given_back
 from holdfast.core.records.failures import FailureKind
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import Task
 from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.recovery.failure import FailureCause

@@ -9,7 +9,7 @@ decisions of one step see the same roles.
 from collections.abc import Iterator, Mapping
 
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Task
+from holdfast.core.records.task_records import Task
 from holdfast.core.roles.leaders import listening_task
 from holdfast.core.roles.role import Role
 from holdfast.service.extra_model import EndpointSpec
