@@ -134,7 +134,7 @@ def operations_of_one(
         ],
         time.time(),
     )
-    while core.unfinished:
+    while core.has_unfinished_work:
         effects += core.step([], time.time())
     (accept,) = (effect for effect in effects if isinstance(effect, Accept))
     operations: list[Any] = orjson.loads(orjson.dumps(accept.operations))

@@ -17,7 +17,7 @@ from holdfast.core.records.framework_ids import (
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import open_ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.mesos.messages import MasterInfo, Offer, TaskState, TaskStatus
 from holdfast.mesos.parse import parse_offers
 from holdfast.service.model import ServiceSpec
@@ -38,7 +38,7 @@ def connected(ledger: Ledger) -> Core:
 
 def _finish(core: Core, events: Iterable[ev.Event]) -> None:
     core.step(events, NOW)
-    while core.unfinished:
+    while core.has_unfinished_work:
         core.step((), NOW)
 
 
@@ -76,7 +76,7 @@ def running(spec: ServiceSpec) -> Ledger:
     core = connected(ledger)
     _finish(core, [_status(pod.tasks[0].id) for pod in _pods(ledger)])
     ledger.take_writes()
-    assert ledger.deployed == ledger.target_id
+    assert ledger.deployed_config_id == ledger.target_id
     return ledger
 
 
@@ -96,7 +96,7 @@ def records_of(ledger: Ledger) -> dict[str, dict[str, Any]]:
 
 def _write_all(ledger: Ledger) -> None:
     ledger.store_target()
-    ledger.set_deployed()
+    ledger.mark_deployed()
     for pod in _pods(ledger):
         ledger.put_pod(pod)
 

@@ -12,7 +12,7 @@ from benchmarks.runner import PRESENT, Checkout
 from benchmarks.turns import in_turns
 from holdfast import collector
 from holdfast.core import events as ev
-from holdfast.core.effects import Accept, launched_tasks
+from holdfast.core.effects import Accept, launched_task_ids
 
 TINY = {"sizes": (10,), "tries": 1}
 LIMIT = 0.5
@@ -28,12 +28,12 @@ def seconds_each(agents: int) -> float:
     events = [ev.OffersReceived(offers(agents, spec.role))]
     collector.settle()  # as the scheduler does once it has started
     seconds, launched = 0.0, 0
-    while events or core.unfinished:
+    while events or core.has_unfinished_work:
         started = time.process_time()
         effects = core.step(events, NOW)
         core.view(NOW)
         seconds += time.process_time() - started
-        launched += sum(1 for e in effects if isinstance(e, Accept) for _ in launched_tasks(e))
+        launched += sum(1 for e in effects if isinstance(e, Accept) for _ in launched_task_ids(e))
         events = []
     if launched != agents:
         raise Failed(f"{launched} of {agents} instances were launched")

@@ -1,7 +1,7 @@
 """Commands by their verb, and replies by the HTTP status that an operator sees."""
 
 from holdfast.api.context import STATUS
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.effects import Reply
 
 COMMAND_TYPES = {

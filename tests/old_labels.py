@@ -17,5 +17,5 @@ def old_labels():
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(evaluate, "Reservation", _with_old_key(evaluate.Reservation))
         patch.setattr(evaluate, "Volume", _with_old_key(evaluate.Volume))
-        patch.setattr(Relabelling, "holds_offers", lambda *_: False)
+        patch.setattr(Relabelling, "relabel_and_hold_offers", lambda *_: False)
         yield

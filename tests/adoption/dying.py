@@ -8,7 +8,7 @@ import signal
 from pathlib import Path
 
 from holdfast.adoption import surveyor
-from holdfast.core.effects import Deed
+from holdfast.core.effects import OldSchedulerAction
 from holdfast.daemon.main import main
 
 DEATHS = Path(os.environ["DEATHS"])
@@ -22,9 +22,9 @@ def die(line):
 
 
 def one_step(self, scheduler, deed):
-    if deed == Deed():
+    if deed == OldSchedulerAction():
         return
-    step = Deed(calls=deed.calls[:1]) if deed.calls else deed
+    step = OldSchedulerAction(calls=deed.calls[:1]) if deed.calls else deed
     kind = "relabel" if deed.calls else "stop" if deed.kill else "fence or scale"
     if f"before {kind}" not in DEATHS.read_text().rpartition("order\n")[2]:
         die(f"before {kind}")

@@ -12,7 +12,7 @@ from holdfast.engine.loop import Engine
 
 
 def _ordered(view):
-    runs = (each.drill for each in view.services.values())
+    runs = (each.running_drill for each in view.services.values())
     return {run.id for run in runs if run and run.ordered_at is not None}
 
 

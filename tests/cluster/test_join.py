@@ -10,10 +10,10 @@ from holdfast.core.launch.executor_info import executor_info
 from holdfast.core.launch.inputs import Launch, LaunchSettings
 from holdfast.core.launch.task_info import task_infos
 from holdfast.core.placement.difference import Placement
-from holdfast.core.placement.evaluate import join, place
-from holdfast.core.placement.owner import Owner
+from holdfast.core.placement.evaluate import place_in_running_executor, place_new_instance
+from holdfast.core.placement.owner import ReservationOwner
 from holdfast.core.placement.pool import AgentPool
-from holdfast.core.records.index import Peers
+from holdfast.core.records.index import PeerLocations
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import Task
 from holdfast.mesos import calls, operations
@@ -61,10 +61,16 @@ def test_a_second_task_joins_the_executor_of_the_first(
     framework = Framework(cluster.master_url, ROLE).start().subscribed()
     try:
         ((framework_id, _),) = framework.heard.of("subscribed")
-        owner = Owner(SERVICE, framework_id)
+        owner = ReservationOwner(SERVICE, framework_id)
         offer = framework.offer()
-        placed = place(
-            owner, POD, "app-0", AgentPool([offer]), Peers(), None, lambda: f"id-{next(numbers)}"
+        placed = place_new_instance(
+            owner,
+            POD,
+            "app-0",
+            AgentPool([offer]),
+            PeerLocations(),
+            None,
+            lambda: f"id-{next(numbers)}",
         )
         assert isinstance(placed, Placement), placed
         tasks = tuple(
@@ -72,20 +78,22 @@ def test_a_second_task_joins_the_executor_of_the_first(
         )
         executor = executor_info(
             *(SERVICE, POD, placed.reservation, 0, "executor-1", framework_id),
-            *(placed.holding, settings),
+            *(placed.resources, settings),
         )
-        pod = Pod("app", 0, placed.reservation.settled(), tasks, executor)
+        pod = Pod("app", 0, placed.reservation.with_all_existing(), tasks, executor)
         first, second = POD.tasks
-        launch = Launch(SERVICE, POD, "", pod, (first,), placed.holding, "", {})
+        launch = Launch(SERVICE, POD, "", pod, (first,), placed.resources, "", {})
         infos = task_infos(launch, settings)
         framework.send(calls.accept([offer.id], _operations(placed, infos), 0.1))
         _runs(framework, "task-first")
 
         held = placed.reservation
-        offer = framework.offer(lambda offer: AgentPool([offer]).seen(held).cpus > 0)
-        found = join(owner, POD, "app-0", held, [second], AgentPool([offer]))
+        offer = framework.offer(lambda offer: AgentPool([offer]).offered_parts(held).cpus > 0)
+        found = place_in_running_executor(owner, POD, "app-0", held, [second], AgentPool([offer]))
         assert isinstance(found, Placement), found
-        infos = task_infos(replace(launch, tasks=(second,), holding=found.holding), settings)
+        infos = task_infos(
+            replace(launch, tasks=(second,), reserved_resources=found.resources), settings
+        )
         framework.send(calls.accept([offer.id], _operations(found, infos), 0.1))
         _runs(framework, "task-second")
         (volume,) = held.volumes

@@ -9,7 +9,7 @@ import orjson
 import pytest
 from kazoo.client import KazooClient
 
-from holdfast.core.records.handover import why_in_doubt
+from holdfast.core.records.handover import why_records_unproven
 from holdfast.state.store import Fenced
 from holdfast.state.zookeeper import ZooKeeperStore, service_root
 from tests.cluster import test_store
@@ -41,7 +41,7 @@ def sealed(schedulers: Schedulers, service: str, **options: Any) -> tuple[ZooKee
 def doubt(leader: ZooKeeperStore, standby: Standby) -> str | None:
     leader.close()
     standby.load()
-    return why_in_doubt(standby.store.handover)
+    return why_records_unproven(standby.store.handover)
 
 
 def test_the_standby_has_a_proof(schedulers: Schedulers, service: str) -> None:
@@ -50,7 +50,7 @@ def test_the_standby_has_a_proof(schedulers: Schedulers, service: str) -> None:
     assert doubt(leader, standby) is None
     standby.store.commit([("framework", {"id": "restored"})])
     standby.store.load()
-    assert "differ" in str(why_in_doubt(standby.store.handover))
+    assert "differ" in str(why_records_unproven(standby.store.handover))
 
 
 def test_a_seal_is_taken_back(schedulers: Schedulers, service: str) -> None:

@@ -64,7 +64,7 @@ USES = {
 def machine(tmp_path):
     if os.geteuid():
         pytest.skip("chroot needs root")
-    root._install(tmp_path / "root", programs.provide(), "127.0.0.1")
+    root._install(tmp_path / "root", programs.provide(), "127.0.0.1", agent_hosts="")
     for name in (TOOLS[1:], "proc", "dev"):
         (tmp_path / "root" / name).mkdir(parents=True, exist_ok=True)
     yield tmp_path / "root"

@@ -8,7 +8,7 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework.config import Framework, framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.daemon.settings import read_settings
 from holdfast.mesos.parse import parse_offers, parse_task_status
 from holdfast.service.load import load

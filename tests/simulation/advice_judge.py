@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from holdfast.core.conditions.remedies.remedy import Remedy, Way
+from holdfast.core.conditions.remedies.remedy import Remedy, RemedyKind
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import Goal
 
@@ -12,13 +12,13 @@ if TYPE_CHECKING:
 SETTLED_SECONDS = 240.0
 """By then the scheduler knows of an instance that serves, and counts it as a copy."""
 
-_LOSE_WRITES = (Way.RETURN, Way.RESTORE, Way.ACCEPT, Way.EMPTY)
+_LOSE_WRITES = (RemedyKind.RETURN, RemedyKind.RESTORE, RemedyKind.ACCEPT, RemedyKind.EMPTY)
 
 
 def better_way(world: "World", name: str, remedy: Remedy) -> str:
     """Return which way would keep more data than that remedy, or "" if none would."""
     pod = world.newest.view.pods[name]
-    if remedy.way not in _LOSE_WRITES or pod.source or pod.home:
+    if remedy.way not in _LOSE_WRITES or pod.restore_source or pod.address_before_restore:
         return ""
     spec = world.target.pod(pod.type)
     peers = _serving_peers(world, name)
@@ -26,7 +26,7 @@ def better_way(world: "World", name: str, remedy: Remedy) -> str:
         return f"{', '.join(peers)} serve with its data"
     if world.newest.view.adoption is not None:
         return ""  # nothing can be restored until it has ended
-    if remedy.way is Way.EMPTY and world.backups and (backup := _good_backup(world, name)):
+    if remedy.way is RemedyKind.EMPTY and world.backups and (backup := _good_backup(world, name)):
         return f"backup {backup} has its data"
     return ""
 
@@ -45,10 +45,18 @@ def _serving_peers(world: "World", name: str) -> list[str]:
     peers = []
     for other in (f"{spec.type}-{index}" for index in range(spec.count)):
         pod = view.pods.get(other)
-        if other == name or pod is None or pod.replaced or pod.wrong_volumes or not pod.deployed:
+        if (
+            other == name
+            or pod is None
+            or pod.predecessor
+            or pod.wrong_volumes
+            or not pod.deployed_config_id
+        ):
             continue
         tasks = [task for task in pod.tasks if task.name in servers and not task.paused]
-        settled = (view.at - task.since >= SETTLED_SECONDS and task.id in ready for task in tasks)
+        settled = (
+            view.taken_at - task.since >= SETTLED_SECONDS and task.id in ready for task in tasks
+        )
         if tasks and all(settled):
             peers.append(other)
     return peers

@@ -183,7 +183,7 @@ class Machines:
         reports, pod = self._world.reports, self._world.newest.ledger.pods.get(task.pod)
         if task.id not in reports.warnings or pod is None or not reports.of([task.info]).checks:
             return False
-        return any(t.id == task.id and not (t.stopping or t.paused) for t in pod.tasks)
+        return any(t.id == task.id and not (t.stop_cause or t.paused) for t in pod.tasks)
 
     def _launched_as(self, task: Task) -> PodSpec:
         return self._world.judge._configs[task.config_id].pod(_type(task.pod))

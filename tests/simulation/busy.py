@@ -5,7 +5,7 @@ from concurrent.futures import Future
 from functools import cached_property, partial
 
 from holdfast.core import events as ev
-from holdfast.core.effects import launched_tasks
+from holdfast.core.effects import launched_task_ids
 from holdfast.core.records.causes import CauseCode
 from holdfast.engine.loop import Engine, Threads
 from holdfast.mesos.channel import CallOutcome
@@ -54,8 +54,8 @@ class JudgedFramework(TracedFramework):
 
     def step(self, events, now):
         failed = (event.call for event in events if isinstance(event, ev.CallFailed))
-        self.unheard -= {task for call in failed for task in launched_tasks(call)}
-        if self._start is None or not self.launches:
+        self.unheard -= {task for call in failed for task in launched_task_ids(call)}
+        if self._start is None or not self.may_launch:
             return super().step(events, now)
         self._judge.before(events, *self._services.ledgers.values(), now)
         effects = super().step(events, now)

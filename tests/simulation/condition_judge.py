@@ -11,10 +11,10 @@ are always said to be served if there is no condition.
 from collections.abc import Iterator, Sequence
 
 from holdfast.core.conditions import summary
-from holdfast.core.conditions.availability import State, availability
+from holdfast.core.conditions.availability import AvailabilityState, service_availability
 from holdfast.core.conditions.checks import of_checks
-from holdfast.core.conditions.codes import INFO, WARNING, Code
-from holdfast.core.conditions.condition import About, Condition
+from holdfast.core.conditions.codes import INFO, WARNING, ConditionCode
+from holdfast.core.conditions.condition import Condition, SubjectType
 from holdfast.core.launch.executor_release import release_of
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of
@@ -36,7 +36,7 @@ AFTERMATH_SECONDS = 180.0
 REQUESTS = frozenset({"update", "pod_restart", "backup_now", "pod_move", "wait"})
 """The switches that are no faults."""
 
-_OF_A_START = (Code.MESOS_DISCONNECTED, Code.TASKS_UNCONFIRMED)
+_OF_A_START = (ConditionCode.MESOS_DISCONNECTED, ConditionCode.TASKS_UNCONFIRMED)
 """A scheduler that has just started knows nothing, and says so."""
 
 _CANARIES = (Strategy.SERIAL_CANARY, Strategy.PARALLEL_CANARY)
@@ -79,12 +79,12 @@ class ConditionJudge:
 
     def _judge_warnings(self, view: View) -> None:
         now, scheduler = self._world.clock.now, self._world.schedulers[-1]
-        calm = self._machines.without_warning() if view.evidence.warned else ()
+        calm = self._machines.without_warning() if view.evidence.check_warnings else ()
         self._calm = {name: self._calm.get(name, now) for name in calm}
         heard = max(self._deaf, scheduler.subscribed_at)
         over = {n for n, since in self._calm.items() if now - max(since, heard) >= REPORT_SECONDS}
         for each in of_checks(view) if over else ():
-            if each.code is Code.SERVICE_WARNS and each.instance in over:
+            if each.code is ConditionCode.SERVICE_WARNS and each.instance in over:
                 self._violate("OVER", f"no check warns any more, and there is {_told(each)}")
 
     def _is_served(self) -> bool:
@@ -103,8 +103,10 @@ class ConditionJudge:
         found = list(self._broken(service))
         self._since = {each.text: self._since.get(each.text, now) for each in found}
         heard = now - max(self._deaf, scheduler.subscribed_at)
-        if (view := self._world.newest.view).at >= view.begun:  # an update begins a new core
-            heard = min(heard, view.at - view.begun)
+        if (
+            view := self._world.newest.view
+        ).taken_at >= view.core_started_at:  # an update begins a new core
+            heard = min(heard, view.taken_at - view.core_started_at)
         return [
             each if heard >= NEWS_SECONDS else each._replace(least=INFO)
             for each in found
@@ -115,7 +117,7 @@ class ConditionJudge:
         return self._machines.broken(service)
 
     def _judge(self, view: View, broken: Sequence[Broken]) -> list[Condition]:
-        found = summary.conditions(view)
+        found = summary.all_conditions(view)
         for each in broken:
             if not found:
                 self._violate("HEALTHY", f"there is no condition, but {each.text}")
@@ -124,7 +126,7 @@ class ConditionJudge:
         for text in self._faults.wrong(view, found):
             self._violate("FAULTY", text)
         for condition in found:
-            if why := unsound(condition, view.at):
+            if why := unsound(condition, view.taken_at):
                 self._violate("SOUND", f"{why}: {_told(condition)}")
             if self._world.faultless and not self._is_normal(view, condition):
                 self._violate("NORMAL", f"nothing has failed, and there is {_told(condition)}")
@@ -132,34 +134,44 @@ class ConditionJudge:
         return found
 
     def _judge_availability(self, view, found, broken) -> None:
-        if (said := availability(view, found)) is None:
+        if (said := service_availability(view, found)) is None:
             return
-        if not found and said.state is not State.SERVING and not view.link.awaits_master:
+        if (
+            not found
+            and said.state is not AvailabilityState.SERVING
+            and not view.mesos_link.awaits_master
+        ):
             self._violate("SERVED", f"there is no condition, but the status is '{said}'")
-        if said.state not in (State.SERVING, State.DEGRADED):
+        if said.state not in (AvailabilityState.SERVING, AvailabilityState.DEGRADED):
             return
         if not view.connected:
             self._violate("SERVED", f"the scheduler has no master, but says '{said}'")
         known = self._world.clock.now - NEWS_SECONDS
         heard = max(self._deaf, self._world.schedulers[-1].subscribed_at)
         down = {e.down for e in broken if e.down and max(self._since[e.text], heard) <= known}
-        for spec in view.service.pods if view.deployed == view.target_id else ():
+        for spec in view.service.pods if view.deployed_config_id == view.target_id else ():
             lost = sorted(name for name in down if type_of(name) == spec.type)
             least = spec.min_serving_copies
-            needed = spec.count if least is None or said.state is State.SERVING else max(least, 1)
+            needed = (
+                spec.count
+                if least is None or said.state is AvailabilityState.SERVING
+                else max(least, 1)
+            )
             if lost and spec.keeps_data and spec.count - len(lost) < needed:
                 self._violate("SERVED", f"{lost} do not serve, but the status is '{said}'")
 
     def _is_normal(self, view: View, condition: Condition) -> bool:
-        if condition.code in _OF_A_START and view.at - view.begun < NEWS_SECONDS:
+        if condition.code in _OF_A_START and view.taken_at - view.core_started_at < NEWS_SECONDS:
             return True
-        if condition.code is Code.UPDATE_UNDONE:  # the operator changes values back and forth
+        if (
+            condition.code is ConditionCode.UPDATE_UNDONE
+        ):  # the operator changes values back and forth
             return self._lasts(condition)
-        if condition.code is Code.DEFINITION_REFUSED:
+        if condition.code is ConditionCode.DEFINITION_REFUSED:
             return self._world.adoption is not None  # which forbids some updates
-        if condition.code is Code.PLAN_WAITING:
+        if condition.code is ConditionCode.PLAN_WAITING:
             return any(phase.strategy in _CANARIES for phase in view.service.deploy.phases)
-        if condition.code is Code.GROWTH_INACTIVE:
+        if condition.code is ConditionCode.GROWTH_INACTIVE:
             executors = (e for agent in self._world.agents for e in agent.executors.values())
             return any(VOLUME_USE not in release_of(each.info).features for each in executors)
         return condition.severity is INFO
@@ -194,9 +206,12 @@ class ConditionJudge:
 
 def unsound(condition: Condition, now: float) -> str:
     """Return what is wrong with the condition itself; "" if nothing is."""
-    if condition.code is Code.INTERNAL_ERROR:
+    if condition.code is ConditionCode.INTERNAL_ERROR:
         return "a rule has a bug"
-    if condition.subject.about is About.INSTANCE and condition.instance != condition.subject.name:
+    if (
+        condition.subject.about is SubjectType.INSTANCE
+        and condition.instance != condition.subject.name
+    ):
         return "it was made without a look at the data of its instance"
     if not 0 < condition.since <= now:
         return f"it is {now:.1f}, and `since` is {condition.since:.1f}"

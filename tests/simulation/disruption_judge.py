@@ -113,12 +113,12 @@ class DisruptionJudge:
             for task in pod.tasks
             if task.id in known
             and known[task.id].live
-            and not known[task.id].stopping
+            and not known[task.id].stop_cause
             and not task.dead  # it has just ended
-            and task.stopping is not None
-            and task.stopping.code in ON_PURPOSE
+            and task.stop_cause is not None
+            and task.stop_cause.code in ON_PURPOSE
         }
-        by_order = any(has_code(task.stopping, CauseCode.OPERATOR_RESTART) for task in pod.tasks)
+        by_order = any(has_code(task.stop_cause, CauseCode.OPERATOR_RESTART) for task in pod.tasks)
         if fresh and not (by_order and pod.name in self._overruled):
             self._must_be_allowed(pod.name, fresh, "is stopped")
 
@@ -129,7 +129,7 @@ class DisruptionJudge:
         alive = {
             task.name
             for task in (former.tasks if former else ())
-            if task.id in still and not task.dead and not task.stopping
+            if task.id in still and not task.dead and not task.stop_cause
         }
         by_order = reason in BY_ORDER and pod in self._overruled
         if alive and reason in RETIRED and not by_order:

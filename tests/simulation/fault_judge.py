@@ -7,14 +7,14 @@ over does not come back.
 
 from collections.abc import Iterator, Sequence
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.view import View
 from holdfast_executor.contract.volume_use import IO_ERROR, READ_ONLY
 from tests.simulation.broken_guarantees import REPORT_SECONDS
 from tests.simulation.world import World
 
-CODES = {READ_ONLY: Code.VOLUME_READ_ONLY, IO_ERROR: Code.VOLUME_IO_ERROR}
+CODES = {READ_ONLY: ConditionCode.VOLUME_READ_ONLY, IO_ERROR: ConditionCode.VOLUME_IO_ERROR}
 
 
 class FaultJudge:
@@ -22,7 +22,7 @@ class FaultJudge:
 
     def __init__(self, world: World) -> None:
         self._world = world
-        self._shown: dict[str, Code] = {}
+        self._shown: dict[str, ConditionCode] = {}
         self._reported_since: dict[str, float] = {}
 
     def wrong(self, view: View, found: Sequence[Condition]) -> Iterator[str]:

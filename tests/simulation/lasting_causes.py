@@ -2,9 +2,9 @@
 
 from collections.abc import Callable
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from holdfast.core.conditions.condition import Condition
-from holdfast.core.updates.history import START
+from holdfast.core.updates.history import CAUSE_SCHEDULER_START
 from tests.simulation import resources
 from tests.simulation.broken_guarantees import FULL, Machines
 from tests.simulation.world import World
@@ -58,16 +58,16 @@ def _last_task_has_failed(world: World, machines: Machines, condition: Condition
 def _has_earlier_values(world: World, machines: Machines, condition: Condition) -> bool:
     """The start of a scheduler made the last update, and there was an update before it."""
     revisions = world.newest.view.revisions
-    return len(revisions) > 2 and revisions[-1].cause == START
+    return len(revisions) > 2 and revisions[-1].cause == CAUSE_SCHEDULER_START
 
 
-CAUSES: dict[Code, Cause] = {
-    Code.UPDATE_UNDONE: _has_earlier_values,
-    Code.QUARANTINED: _unexplained_resources,
-    Code.INSTANCE_UNSTABLE: _has_failed_often,
-    Code.PLACEMENT_VIOLATED: _is_misplaced,
-    Code.VOLUME_FILLING: _is_full,
-    Code.BACKUP_FAILED: _last_task_has_failed,
-    Code.TEST_RESTORE_BLOCKED: _last_task_has_failed,
+CAUSES: dict[ConditionCode, Cause] = {
+    ConditionCode.UPDATE_UNDONE: _has_earlier_values,
+    ConditionCode.QUARANTINED: _unexplained_resources,
+    ConditionCode.INSTANCE_UNSTABLE: _has_failed_often,
+    ConditionCode.PLACEMENT_VIOLATED: _is_misplaced,
+    ConditionCode.VOLUME_FILLING: _is_full,
+    ConditionCode.BACKUP_FAILED: _last_task_has_failed,
+    ConditionCode.TEST_RESTORE_BLOCKED: _last_task_has_failed,
 }
 """A condition of any other code must be over."""

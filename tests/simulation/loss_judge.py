@@ -7,7 +7,7 @@ retired volume can be given back until it is destroyed.
 from collections.abc import Callable
 
 from holdfast.core.instances.data_loss import AGENT_RETURN_SECONDS
-from holdfast.core.orders import Verb
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.core.records import encode as records
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.pods import Pod, Retired
@@ -43,12 +43,12 @@ class LossJudge:
         self._meant: dict[str, float] = {}
         self._named: dict[str, float] = {}
 
-    def ordered(self, verb: Verb, pod: str, empty: tuple[str, ...]) -> None:
+    def ordered(self, verb: CommandVerb, pod: str, empty: tuple[str, ...]) -> None:
         """An operator wants an instance replaced, or a volume of it restored, or names what may be
         given up."""
-        if verb in (Verb.POD_REPLACE, Verb.VOLUMES_RESTORE):
+        if verb in (CommandVerb.POD_REPLACE, CommandVerb.VOLUMES_RESTORE):
             self._meant[pod] = self._now()
-        if verb is Verb.VOLUMES_RESTORE:
+        if verb is CommandVerb.VOLUMES_RESTORE:
             self._named[pod] = self._now()
         for name in empty:
             self._meant[name] = self._named[name] = self._now()
@@ -71,7 +71,7 @@ class LossJudge:
         if not left.reservation.volumes or not (by_policy or left.reason.code in BY_ORDER):
             return
         self.given_up += 1
-        if self._others_have_copies(left.former):
+        if self._others_have_copies(left.former_record):
             return
         lost = any(task.uncertain for task in left.tasks)  # Mesos notices that late
         away = self._away_since(left.reservation.agent_id)
@@ -95,7 +95,7 @@ class LossJudge:
             if other.type == pod.type
             and other.name != pod.name
             and other.index < spec.count
-            and other.replaced is None
+            and other.predecessor is None
             and any(task.name in forever for task in other.tasks)
             and all(task.state is TaskState.RUNNING for task in other.tasks if task.name in forever)
         ]

@@ -151,19 +151,19 @@ def _taken_for_data(lost: Ledger, made: Ledger) -> Iterator[str]:
     """A restore that runs is known again, with its backup, and no volume is taken for its data."""
     for name, pod in made.pods.items():
         before = lost.pods.get(name)
-        if before is None or before.source is None or not is_half_restored(before):
+        if before is None or before.restore_source is None or not is_half_restored(before):
             continue
-        task = before.task(backup_task(before.source.backup))
+        task = before.task(backup_task(before.restore_source.backup))
         if task is None or not any(each.id == task.id and each.live for each in pod.tasks):
             continue
         if not is_half_restored(pod):
             yield f"the half restored volumes of {name} count as data"
-        elif pod.source != before.source:
-            yield f"{name} would get {pod.source} in place of {before.source}"
+        elif pod.restore_source != before.restore_source:
+            yield f"{name} would get {pod.restore_source} in place of {before.restore_source}"
 
 
 def _misplaced(master: Master, lost: Ledger, made: Ledger) -> Iterator[str]:
-    given = made.index.volumes
+    given = made.index.instance_by_volume
     halves = {
         each.id for move in lost.moves.values() if move.target for each in move.target.volumes
     }

@@ -2,8 +2,8 @@
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.errors import Outcome
+from holdfast.core import operator_commands as od
+from holdfast.core.errors import CommandOutcome
 from holdfast.core.tasks.reconciler import SILENT_SECONDS
 
 
@@ -38,5 +38,5 @@ class NewsJudge:
             match effect:
                 case ef.AcceptInverse():
                     yield "NEWS: an agent may go down, and the master has not told of all tasks"
-                case ef.Reply(id_, Outcome.DONE) if id_ in self._guarded:
+                case ef.Reply(id_, CommandOutcome.DONE) if id_ in self._guarded:
                     yield "NEWS: a command has passed, and the master has not told of all tasks"

@@ -12,16 +12,16 @@ import shlex
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from holdfast.core import orders as od
-from holdfast.core.conditions.codes import INFO, Code
+from holdfast.core import operator_commands as od
+from holdfast.core.conditions.codes import INFO, ConditionCode
 from holdfast.core.conditions.condition import Condition
-from holdfast.core.conditions.remedies.advice import RECOVER
-from holdfast.core.conditions.remedies.faults import Fault, lasting_fault
-from holdfast.core.conditions.remedies.remedy import Remedy, Way
-from holdfast.core.conditions.summary import conditions
+from holdfast.core.conditions.remedies.advice import RECOVER_COMMAND
+from holdfast.core.conditions.remedies.faults import LastingFault, lasting_fault
+from holdfast.core.conditions.remedies.remedy import Remedy, RemedyKind
+from holdfast.core.conditions.summary import all_conditions
 from holdfast.core.plans.derive import DECOMMISSION, RECOVERY
-from holdfast.core.records.writers import unreachable_writers
-from holdfast.core.recovery.proposal import proposal
+from holdfast.core.records.external_writers import unreachable_writers
+from holdfast.core.recovery.proposal import propose_commands
 from holdfast_executor.contract.stamp import MOVED_AWAY
 from tests.simulation.advice_judge import better_way
 
@@ -33,19 +33,24 @@ TRIES, AGAIN_SECONDS = 2, 400.0
 PATIENCE_SECONDS = 240.0
 """The operator needs so long to find out that a machine is lost for good."""
 
-_OF_THE_SERVER = (Fault.UPDATE_FAILS, Fault.CRASHES, Fault.CANNOT_START, Fault.CANNOT_LEAVE)
+_OF_THE_SERVER = (
+    LastingFault.UPDATE_FAILS,
+    LastingFault.CRASHES,
+    LastingFault.CANNOT_START,
+    LastingFault.CANNOT_LEAVE,
+)
 
 _SIMPLE = {
-    ("pod", "resume"): od.Verb.POD_RESUME,
-    ("pod", "failover"): od.Verb.POD_FAILOVER,
-    ("plan", "resume"): od.Verb.PLAN_CONTINUE,
-    ("plan", "continue"): od.Verb.PLAN_CONTINUE,
-    ("plan", "restart"): od.Verb.PLAN_RESTART,
-    ("plan", "force"): od.Verb.PLAN_FORCE_COMPLETE,
-    ("plan", "force-complete"): od.Verb.PLAN_FORCE_COMPLETE,
-    ("volumes", "restore"): od.Verb.VOLUMES_RESTORE,
-    ("volumes", "destroy"): od.Verb.VOLUMES_DESTROY,
-    ("volumes", "forget"): od.Verb.VOLUMES_FORGET,
+    ("pod", "resume"): od.CommandVerb.POD_RESUME,
+    ("pod", "failover"): od.CommandVerb.POD_FAILOVER,
+    ("plan", "resume"): od.CommandVerb.PLAN_CONTINUE,
+    ("plan", "continue"): od.CommandVerb.PLAN_CONTINUE,
+    ("plan", "restart"): od.CommandVerb.PLAN_RESTART,
+    ("plan", "force"): od.CommandVerb.PLAN_FORCE_COMPLETE,
+    ("plan", "force-complete"): od.CommandVerb.PLAN_FORCE_COMPLETE,
+    ("volumes", "restore"): od.CommandVerb.VOLUMES_RESTORE,
+    ("volumes", "destroy"): od.CommandVerb.VOLUMES_DESTROY,
+    ("volumes", "forget"): od.CommandVerb.VOLUMES_FORGET,
 }
 """The commands whose arguments are those of the order."""
 
@@ -76,7 +81,7 @@ class OnCall:
     def act(self) -> None:
         """Read the conditions, and do the first thing that they ask for."""
         if self._world.newest.alive:
-            for found in conditions(self._world.newest.view):
+            for found in all_conditions(self._world.newest.view):
                 if self._follow(found):
                     return
 
@@ -84,34 +89,36 @@ class OnCall:
         """Return whether the operator has done something about the condition."""
         if found.remedies:
             return self._recover(found)
-        if found.severity is INFO and found.code is not Code.INSTANCE_STOPPED:
+        if found.severity is INFO and found.code is not ConditionCode.INSTANCE_STOPPED:
             return False
         lines = dict.fromkeys((found.command, *PRINTED.findall(found.text)))
-        return any(self._try(line, found) for line in lines if line and line != RECOVER)
+        return any(self._try(line, found) for line in lines if line and line != RECOVER_COMMAND)
 
     def _recover(self, found: Condition) -> bool:
         """Go through the ways out as `recover` offers them, until one is taken."""
         world, name = self._world, found.instance
-        source = world.newest.view.pods[name].source
-        if found.code is Code.RESTORE_FAILING and world.backups and source:
+        source = world.newest.view.pods[name].restore_source
+        if found.code is ConditionCode.RESTORE_FAILING and world.backups and source:
             world.backups.operator.failed.add(source.snapshot)
         for remedy in found.remedies:
-            if not remedy.words:
+            if not remedy.arguments:
                 if self._is_enough(remedy, found):
                     return False
-            elif self._agrees(list(remedy.words), found) and self._is_due(remedy.command):
-                if remedy.way is Way.RESTORE and not world.restore_as_advised(remedy.words[1]):
+            elif self._agrees(list(remedy.arguments), found) and self._is_due(remedy.command):
+                if remedy.way is RemedyKind.RESTORE and not world.restore_as_advised(
+                    remedy.arguments[1]
+                ):
                     self._typed.pop(remedy.command)
                     continue  # the command finds no such backup
                 if why := better_way(world, name, remedy):
                     world.judge.violate("BEST", f"{name}: `{remedy.command}` is advised, but {why}")
                 world.seen.add(f"way out: {remedy.way}")
                 world.judge.counts[f"way out: {remedy.way}"] += 1
-                self._type(list(remedy.words))
+                self._type(list(remedy.arguments))
                 return True
-            elif self._agrees(list(remedy.words), found):
+            elif self._agrees(list(remedy.arguments), found):
                 return False  # it was refused, which is no reason to take a worse way
-        if found.code is Code.RESTORE_FAILING and not world.judge.violations:
+        if found.code is ConditionCode.RESTORE_FAILING and not world.judge.violations:
             world.judge.counts["no backup and no former volume is left"] += 1
             world.gives_up = True
         return False
@@ -124,24 +131,26 @@ class OnCall:
         world, name = self._world, found.instance
         view = world.newest.view
         pod = view.pods[name]
-        fault = lasting_fault(view, pod, [e for e in conditions(view) if e.instance == name])
+        fault = lasting_fault(view, pod, [e for e in all_conditions(view) if e.instance == name])
         is_first = remedy is found.remedies[0]
-        if remedy.way is Way.WAIT:
-            is_away = fault in (Fault.AGENT_LOST, Fault.CANNOT_LEAVE)
+        if remedy.way is RemedyKind.WAIT:
+            is_away = fault in (LastingFault.AGENT_LOST, LastingFault.CANNOT_LEAVE)
             is_patient = world.clock.now < world.healed_at + PATIENCE_SECONDS
             return is_first and is_away and (is_patient or self._comes_back(name))
-        if fault is Fault.RESTORE_FAILS:
+        if fault is LastingFault.RESTORE_FAILS:
             has_no_other = remedy.data_until == 0.0 and world.backups is not None
             return has_no_other and world.restore_as_advised(f"latest:{name}")
-        if fault is Fault.WRONG_DATA:
+        if fault is LastingFault.WRONG_DATA:
             return is_first and self._put_back(name)
         if not is_first or fault not in _OF_THE_SERVER:
             return False
         if any(map(world.has_damaged_data, view.pods.values())):
             # The logs show that no version helps. A rollback is needed to get the next advice.
-            return not world.has_damaged_data(pod) and fault is not Fault.UPDATE_FAILS
-        if fault is Fault.UPDATE_FAILS:
-            rollbacks = {each.command for each in found.remedies if each.way is Way.ROLL_BACK}
+            return not world.has_damaged_data(pod) and fault is not LastingFault.UPDATE_FAILS
+        if fault is LastingFault.UPDATE_FAILS:
+            rollbacks = {
+                each.command for each in found.remedies if each.way is RemedyKind.ROLL_BACK
+            }
             return not rollbacks - self._typed.keys() and world.fix_the_version()
         return not world.will_crash(pod) or world.fix_the_version()  # or the cause is over
 
@@ -153,10 +162,10 @@ class OnCall:
         agents = [each for each in world.agents if not each.removed]
         if held is None or any(each.id == held.agent_id for each in agents):
             return True
-        if unreachable_writers(world.newest.view, name, world.newest.view.away):
+        if unreachable_writers(world.newest.view, name, world.newest.view.unreachable_agents):
             return False  # under another id it waits for a confirmation
         same = (each for each in agents if each.hostname == held.hostname)
-        return not pod.replicated and any(world.holds(each, held) for each in same)
+        return not pod.replicated_volume_ids and any(world.holds(each, held) for each in same)
 
     def _put_back(self, name: str) -> bool:
         world = self._world
@@ -212,7 +221,7 @@ class OnCall:
         world = self._world
         executors = (e for a in world.agents for e in (*a.executors.values(), *a.orphans))
         there = {id_ for executor in executors for id_ in executor.tasks}
-        writers = unreachable_writers(world.newest.view, name, world.newest.view.away)
+        writers = unreachable_writers(world.newest.view, name, world.newest.view.unreachable_agents)
         return any(not there.isdisjoint(writer.tasks) for writer in writers)
 
     def _type(self, words: list[str]) -> None:
@@ -224,14 +233,14 @@ class OnCall:
         if words[0] == "restore":
             return  # it was sent when its backup was looked up
         if command == ("adopt", "finish"):
-            world.order(od.Verb.ADOPT_FINISH, "")
+            world.order(od.CommandVerb.ADOPT_FINISH, "")
         elif command == ("update", "rollback"):
             revisions = world.newest.view.revisions
             chosen = revisions[-2] if not plain else revisions[int(plain[0]) - revisions[0].number]
             world.roll_back(world.judge._configs[chosen.config])
         elif command == ("volumes", "grow"):
             path = words[-1] if "--path" in words else ""
-            world.order(od.Verb.VOLUMES_GROW, plain[0], size=int(plain[1]), path=path)
+            world.order(od.CommandVerb.VOLUMES_GROW, plain[0], size=int(plain[1]), path=path)
         elif command == ("pod", "move"):
             self._move(plain[0], words)
         elif command == ("pod", "replace"):
@@ -239,9 +248,9 @@ class OnCall:
         elif command == ("pod", "restart"):
             name = plain[0]
             named = {risk: (name,) for risk in ("accept", "stopped") if f"{name}:{risk}" in words}
-            world.order(od.Verb.POD_RESTART, name, **named)
+            world.order(od.CommandVerb.POD_RESTART, name, **named)
         else:
-            if _SIMPLE[command] is od.Verb.PLAN_FORCE_COMPLETE and plain[0] == DECOMMISSION:
+            if _SIMPLE[command] is od.CommandVerb.PLAN_FORCE_COMPLETE and plain[0] == DECOMMISSION:
                 world.judge.replacements.skips(plain[1])
             force = {"force": True} if "--force" in words else {}
             world.order(_SIMPLE[command], *plain, **force)
@@ -249,18 +258,20 @@ class OnCall:
     def _replace(self, name: str, words: list[str]) -> None:
         """`recover` sends a replacement that it proposes itself. Each asks for the name."""
         world, view = self._world, self._world.newest.view
-        proposed = proposal(view.verdicts.values(), view.orders.get(RECOVERY))
+        proposed = propose_commands(
+            view.recovery_decisions.values(), view.plan_overrides.get(RECOVERY)
+        )
         if (action := shlex.join(words)) in (each.name for each in proposed):
-            world.order(od.Verb.RECOVER, "all", seen=(action,), empty=(name,))
+            world.order(od.CommandVerb.RECOVER, "all", seen=(action,), empty=(name,))
         else:
-            world.order(od.Verb.POD_REPLACE, name, empty=(name,), force="--force" in words)
+            world.order(od.CommandVerb.POD_REPLACE, name, empty=(name,), force="--force" in words)
 
     def _move(self, name: str, words: list[str]) -> None:
         if "--cancel" in words:
-            self._world.order(od.Verb.POD_MOVE_CANCEL, name)
+            self._world.order(od.CommandVerb.POD_MOVE_CANCEL, name)
             return
         options = {key: words[words.index(f"--{key}") + 1] for key in _given(words)}
-        self._world.order(od.Verb.POD_MOVE, name, **options)
+        self._world.order(od.CommandVerb.POD_MOVE, name, **options)
 
 
 def _until_options(words: list[str]) -> Iterator[str]:

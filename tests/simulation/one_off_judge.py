@@ -59,7 +59,7 @@ class OneOffJudge:
             self._launched.add(task.id)
             for work in [work for work in done if work.volumes and work.volumes <= volumes]:
                 done.remove(work)
-                if not task.run and key not in self._named:
+                if not task.plan_run and key not in self._named:
                     self._judge(pod, task, work)
             self._named.discard(key)
         if task.state == "TASK_FINISHED" and task.id not in self._ended:

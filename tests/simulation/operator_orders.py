@@ -2,9 +2,9 @@
 
 from collections.abc import Callable
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.plans.derive import RECOVERY
-from holdfast.core.recovery.proposal import REPLACE_POD, proposal
+from holdfast.core.recovery.proposal import REPLACE_POD, propose_commands
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.simulation.neighbour import neighbour
 from tests.simulation.schedule import Planned
@@ -15,30 +15,30 @@ from tests.simulation.world import NEIGHBOUR, World
 
 
 def pod_restart(world: World, pick: int) -> None:
-    _order(world, od.Verb.POD_RESTART, pick)
+    _order(world, od.CommandVerb.POD_RESTART, pick)
 
 
 def pod_replace(world: World, pick: int) -> None:
-    _order(world, od.Verb.POD_REPLACE, pick)
+    _order(world, od.CommandVerb.POD_REPLACE, pick)
 
 
-def _order(world: World, verb: od.Verb, pick: int) -> None:
+def _order(world: World, verb: od.CommandVerb, pick: int) -> None:
     """Every other one is meant whatever it costs."""
     pod = chosen(world.pod_names(), pick)
     if pod is not None:
-        named = verb is od.Verb.POD_REPLACE and pick // 64 % 2 == 0
+        named = verb is od.CommandVerb.POD_REPLACE and pick // 64 % 2 == 0
         world.order(verb, pod, **({"empty": (pod,)} if named else {}))
 
 
 def recover(world: World, pick: int) -> None:
     """The operator agrees to all that is proposed; now and then he names one instance, too."""
     view = world.newest.view
-    actions = proposal(view.verdicts.values(), view.orders.get(RECOVERY))
-    pod = chosen([each.target for each in actions if each.order == REPLACE_POD], pick)
+    actions = propose_commands(view.recovery_decisions.values(), view.plan_overrides.get(RECOVERY))
+    pod = chosen([each.target for each in actions if each.verb == REPLACE_POD], pick)
     empty = (pod,) if pod is not None and pick % 3 == 0 else ()
     if actions:
         seen = tuple(action.name for action in actions)
-        world.order(od.Verb.RECOVER, "all", seen=seen, empty=empty)
+        world.order(od.CommandVerb.RECOVER, "all", seen=seen, empty=empty)
 
 
 def restore(world: World, pick: int) -> None:
@@ -47,7 +47,7 @@ def restore(world: World, pick: int) -> None:
     volumes = [v.id for left in view.retired.values() for v in left.reservation.volumes]
     volume = chosen(sorted(volumes), pick)
     if volume is not None:
-        world.order(od.Verb.VOLUMES_RESTORE, volume, force=pick % 2 == 1)
+        world.order(od.CommandVerb.VOLUMES_RESTORE, volume, force=pick % 2 == 1)
 
 
 def restore_backup(world: World, pick: int) -> None:
@@ -60,7 +60,7 @@ def restore_backup(world: World, pick: int) -> None:
 def insist(world: World, pick: int) -> None:
     """An order that is to be carried out whatever else is down."""
     pod = chosen(world.pod_names(), pick // 2)
-    verb = od.Verb.POD_REPLACE if pick % 2 else od.Verb.POD_RESTART
+    verb = od.CommandVerb.POD_REPLACE if pick % 2 else od.CommandVerb.POD_RESTART
     if pod is not None:
         world.order(verb, pod, force=True)
 
@@ -68,10 +68,10 @@ def insist(world: World, pick: int) -> None:
 def host_closed(world: World, pick: int) -> None:
     """The operator services a machine with the means of the service itself."""
     host = world.agents[pick % len(world.agents)].hostname
-    world.order(od.Verb.MAINTENANCE_START, host)
+    world.order(od.CommandVerb.MAINTENANCE_START, host)
 
     def end() -> None:
-        world.order(od.Verb.MAINTENANCE_END, host)
+        world.order(od.CommandVerb.MAINTENANCE_END, host)
 
     world.clock.after(seconds_of(pick, 5.0, 300.0), end)
 
@@ -101,7 +101,7 @@ def resize(world: World, pick: int) -> None:
         use = {each.id: VolumeUse(used, 9000.0, 5000.0) for _, each in held}
         world.use(use)
         world.judge.shrinks |= {each.id for other, each in held if other.type == pod.type}
-    verb = od.Verb.VOLUMES_GROW if more > 0 else od.Verb.VOLUMES_SHRINK
+    verb = od.CommandVerb.VOLUMES_GROW if more > 0 else od.CommandVerb.VOLUMES_SHRINK
     size = max(1, int(volume.size_mb) + more)
     name = pod.type if pick % 3 == 0 else pod.name
     world.order(verb, name, size=size, path=volume.path)
@@ -150,18 +150,18 @@ def destroy(world: World, pick: int) -> None:
     if volume is not None:
         # Of what is foreign the owner is named now and then: else it must be refused.
         named = volume in world.judge.foreign and pick % 3 == 0
-        world.order(od.Verb.VOLUMES_DESTROY, volume, owner=NEIGHBOUR if named else None)
+        world.order(od.CommandVerb.VOLUMES_DESTROY, volume, owner=NEIGHBOUR if named else None)
 
 
 def pod_pause(world: World, pick: int) -> None:
-    _pause(world, od.Verb.POD_PAUSE, pick)
+    _pause(world, od.CommandVerb.POD_PAUSE, pick)
 
 
 def pod_resume(world: World, pick: int) -> None:
-    _pause(world, od.Verb.POD_RESUME, pick)
+    _pause(world, od.CommandVerb.POD_RESUME, pick)
 
 
-def _pause(world: World, verb: od.Verb, pick: int) -> None:
+def _pause(world: World, verb: od.CommandVerb, pick: int) -> None:
     """A whole pod instance, or one task of it."""
     pod = chosen(world.pod_names(), pick)
     if pod is None:
@@ -194,27 +194,27 @@ def plan_start(world: World, pick: int) -> None:
 def plan_stop(world: World, pick: int) -> None:
     own = chosen(sorted(world.own_plans()), pick)
     if own is not None:
-        world.order(od.Verb.PLAN_STOP, own)
+        world.order(od.CommandVerb.PLAN_STOP, own)
 
 
 def plan_interrupt(world: World, pick: int) -> None:
-    _plan_order(world, od.Verb.PLAN_INTERRUPT, pick, steps=False)
+    _plan_order(world, od.CommandVerb.PLAN_INTERRUPT, pick, steps=False)
 
 
 def plan_continue(world: World, pick: int) -> None:
     """The plan goes on, or a phase of it; a canary, if there is one, is let go."""
-    _plan_order(world, od.Verb.PLAN_CONTINUE, pick, steps=False)
+    _plan_order(world, od.CommandVerb.PLAN_CONTINUE, pick, steps=False)
 
 
 def plan_restart(world: World, pick: int) -> None:
-    _plan_order(world, od.Verb.PLAN_RESTART, pick)
+    _plan_order(world, od.CommandVerb.PLAN_RESTART, pick)
 
 
 def plan_force_complete(world: World, pick: int) -> None:
-    _plan_order(world, od.Verb.PLAN_FORCE_COMPLETE, pick)
+    _plan_order(world, od.CommandVerb.PLAN_FORCE_COMPLETE, pick)
 
 
-def _plan_order(world: World, verb: od.Verb, pick: int, steps: bool = True) -> None:
+def _plan_order(world: World, verb: od.CommandVerb, pick: int, steps: bool = True) -> None:
     """About a whole plan, a phase or a step."""
     plan = chosen(world.newest.view.plans, pick)
     phase = chosen(plan.phases, pick // 5) if plan is not None and pick % 3 else None

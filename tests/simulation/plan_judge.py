@@ -7,7 +7,7 @@ from holdfast.core.plans.derive import deploy_spec
 from holdfast.core.records import encode as records
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.leading import UPDATE_ORDER_PATH
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.view import View
@@ -125,7 +125,7 @@ class PlanJudge:
                 self._tried.setdefault(pod.name, set()).update(t.config_id for t in pod.tasks)
                 self._note_ready(pod)
                 changed.append(pod)
-                if pod.deployed:
+                if pod.deployed_config_id:
                     self._deployed.add(pod.name)
         left = _left(writes)
         for pod in changed:
@@ -142,11 +142,13 @@ class PlanJudge:
         left: Mapping[str, Retired],
     ) -> None:
         known = {task.id: task for task in former.tasks}
-        fresh = [t for t in pod.tasks if t.stopping and t.id in known and not known[t.id].stopping]
+        fresh = [
+            t for t in pod.tasks if t.stop_cause and t.id in known and not known[t.id].stop_cause
+        ]
         for task in fresh:
-            assert task.stopping is not None
-            fellow = task.stopping.subject
-            if task.stopping.code is FOR_ANOTHER_TASK and not self._task(pod, fellow).essential:
+            assert task.stop_cause is not None
+            fellow = task.stop_cause.subject
+            if task.stop_cause.code is FOR_ANOTHER_TASK and not self._task(pod, fellow).essential:
                 self._violate(
                     "ESSENTIAL", f"{task.name} of {pod.name} is stopped for {fellow}, a mere helper"
                 )
@@ -160,13 +162,15 @@ class PlanJudge:
         left_all = former.reservation is not None and former.reservation.resource_id in left
         if former.tasks and (left_all or not pod.tasks) and not lost:
             self._taken_down(_given_up(former, left), pod, at_once)  # it is replaced
-        reasons = [task.stopping.code for task in fresh if task.stopping]
+        reasons = [task.stop_cause.code for task in fresh if task.stop_cause]
         if any(reason in VOLUNTARY for reason in reasons):
             with_fellows = (*VOLUNTARY, FOR_ANOTHER_TASK)  # what is paused is so by an operator
-            names = {t.name for t in fresh if t.stopping and t.stopping.code in with_fellows}
+            names = {t.name for t in fresh if t.stop_cause and t.stop_cause.code in with_fellows}
             else_well = replace(
                 pod,
-                tasks=tuple(replace(t, stopping=None) if t.name in names else t for t in pod.tasks),
+                tasks=tuple(
+                    replace(t, stop_cause=None) if t.name in names else t for t in pod.tasks
+                ),
             )
             self._taken_down(else_well, pod, at_once)
             if not any(reason in FOR_A_PLAN for reason in reasons):
@@ -243,7 +247,7 @@ class PlanJudge:
 
     def _ordered_at_once(self, other: Pod, at_once: Mapping[str, Pod]) -> bool:
         """Whether an operator took it down too, which no budget forbids, and that came later."""
-        paused = any(has_code(task.stopping, PAUSED) for task in other.tasks)
+        paused = any(has_code(task.stop_cause, PAUSED) for task in other.tasks)
         ordered = paused or other.name in self.overruled
         return ordered and self._serves(at_once.get(other.name, other))
 
@@ -272,7 +276,7 @@ class PlanJudge:
             pod.name in self._deployed
             and bool(launched)
             and all(
-                task.state is TaskState.RUNNING and task.ready and task.stopping is None
+                task.state is TaskState.RUNNING and task.ready and task.stop_cause is None
                 for task in launched
             )
         )
@@ -319,7 +323,7 @@ class PlanJudge:
         for before, task in _predecessors(service, self._plan[config], pod, name, last):
             if holds_up and before != pod and _type(before) == _type(pod):
                 continue  # a leader that is no longer ready must not wait for its followers
-            if before in self.on_other_data and task in self.pods[before].spared:
+            if before in self.on_other_data and task in self.pods[before].tasks_counted_as_done:
                 continue  # no first-time work runs on data that the records do not know
             if not self._is_done(before, service.pod(_type(before)).task(task), config):
                 self._violate(
@@ -359,10 +363,12 @@ class PlanJudge:
     def ended(self, view: View) -> None:
         """A plan of one's own that says it is complete has done its work everywhere."""
         for plan in view.plans:
-            orders = view.orders.get(plan.name)
-            if plan.status is not Status.COMPLETE or orders is None or orders.forced:
+            orders = view.plan_overrides.get(plan.name)
+            if plan.status is not PlanStatus.COMPLETE or orders is None or orders.forced:
                 continue
-            if plan.name in view.runs:  # one instance may back up for all; see backups/run_judge.py
+            if (
+                plan.name in view.backup_runs
+            ):  # one instance may back up for all; see backups/run_judge.py
                 continue
             first = self._first_of_run.get((plan.name, orders.run))
             if first is None or plan.name not in {own.name for own in view.service.plans}:
@@ -399,7 +405,7 @@ def _given_up(former: Pod, left: Mapping[str, Retired]) -> Pod:
             replace(
                 task,
                 state=known[task.id].state,
-                ready=known[task.id].ready and not has_code(known[task.id].stopping, PAUSED),
+                ready=known[task.id].ready and not has_code(known[task.id].stop_cause, PAUSED),
             )
             if task.id in known
             else replace(task, ready=False)

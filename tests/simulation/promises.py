@@ -4,8 +4,8 @@ from collections.abc import Container, Iterator, Mapping
 from concurrent.futures import Future
 
 from holdfast.core import effects as ef
-from holdfast.core import orders as od
-from holdfast.core.errors import Outcome
+from holdfast.core import operator_commands as od
+from holdfast.core.errors import CommandOutcome
 from holdfast.core.plans.derive import BUILT_IN, RECOVERY
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.service.model import backup_task, trial_plan
@@ -44,26 +44,26 @@ class Promises:
             if interrupted is not None and (known is None or known.interrupted != interrupted):
                 yield f"{plan} was interrupted: {interrupted}, and that is forgotten"
 
-    def _keep(self, command: od.Command, outcome: Outcome | None) -> None:
+    def _keep(self, command: od.Command, outcome: CommandOutcome | None) -> None:
         if command.target in self._triggered:
             return
-        if command.verb is od.Verb.RECOVER:
+        if command.verb is od.CommandVerb.RECOVER:
             self._interrupted[RECOVERY] = None  # to have it go on may be among what is agreed to
-        if command.verb is od.Verb.BACKUP_VERIFY:  # it starts its plan
+        if command.verb is od.CommandVerb.BACKUP_VERIFY:  # it starts its plan
             self._interrupted[trial_plan(command.backup)] = None
         effect = {
-            od.Verb.PLAN_START: False,
-            od.Verb.PLAN_STOP: True,
-            od.Verb.PLAN_INTERRUPT: True,
-            od.Verb.PLAN_CONTINUE: False,
-            od.Verb.PLAN_RESTART: False,
+            od.CommandVerb.PLAN_START: False,
+            od.CommandVerb.PLAN_STOP: True,
+            od.CommandVerb.PLAN_INTERRUPT: True,
+            od.CommandVerb.PLAN_CONTINUE: False,
+            od.CommandVerb.PLAN_RESTART: False,
         }.get(command.verb)
         if effect is None or (command.phase is not None and outcome is not None):
             # A restarted phase may go on, too. The only phase of a backup stands for its plan.
             of_backup = effect is not None and has_runs(command.target)
-            if command.verb is od.Verb.PLAN_RESTART or of_backup:
+            if command.verb is od.CommandVerb.PLAN_RESTART or of_backup:
                 self._interrupted[command.target] = None
         elif outcome is None:  # nobody knows whether it was stored
             self._interrupted[command.target] = None
-        elif outcome is Outcome.DONE:
+        elif outcome is CommandOutcome.DONE:
             self._interrupted[command.target] = effect

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from holdfast.core.records.causes import CauseCode
-from holdfast.core.records.task_records import DEAD
+from holdfast.core.records.task_records import DEAD_STATES
 from holdfast.mesos.messages import TaskState
 from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.service.model import ServiceSpec
@@ -75,7 +75,7 @@ class RecoveryJudge:
         if self._disaster is not None:
             self._violate("I3", f"{pod} is replaced by policy in a disaster")
         tasks = self._pods[pod]["tasks"]
-        down = [task for task in tasks if TaskState(task["state"]) in DEAD or _hidden(task)]
+        down = [task for task in tasks if TaskState(task["state"]) in DEAD_STATES or _hidden(task)]
         if len(down) < len(tasks):
             self._violate("I2", f"{pod} is replaced by policy while it runs on record")
         if now < min(task["since"] for task in down) + policy.timeout:

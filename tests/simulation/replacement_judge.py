@@ -96,7 +96,7 @@ class ReplacementJudge:
                 or name not in self._pods
             ):
                 continue
-            begun = {t.id for t in before[name].tasks if t.run == "decommission"}
+            begun = {t.id for t in before[name].tasks if t.plan_run == "decommission"}
             tasks = [t for t in self._pods[name].tasks if t.id in begun and spec.ends(t.name)]
             has_failed = any(t.dead and t.state is not TaskState.FINISHED for t in tasks)
             if any(not task.paused for task in tasks) and not has_failed:
@@ -105,10 +105,10 @@ class ReplacementJudge:
     def _changed(self, pod: Pod, restored: bool) -> None:
         before = self._pods.get(pod.name)
         self._pods[pod.name] = pod
-        if pod.replaced is not None and pod.deployed is not None and not pod.tasks:
+        if pod.predecessor is not None and pod.deployed_config_id is not None and not pod.tasks:
             self._reached[pod.name] = set()
             self._owed.pop(pod.name, None)
-        elif before is not None and before.replaced is not None and pod.replaced is None:
+        elif before is not None and before.predecessor is not None and pod.predecessor is None:
             if not restored:
                 self._taken_over(pod)
             self._reached.pop(pod.name, None)
@@ -136,7 +136,7 @@ class ReplacementJudge:
             steps = deploy
         if reached is None or not steps or self.begun_anew:
             return
-        if source := self._pods[pod].source:
+        if source := self._pods[pod].restore_source:
             ends, deploy = service.pod(type_).ends, service.steps_in("deploy", type_, int(index))
             servers = ([each for each in step if not ends(each)] for step in deploy)
             steps = ([backup_task(source.backup)], *servers)
@@ -174,7 +174,7 @@ class ReplacementJudge:
                     continue
                 self.departures += 1
                 task = pod.task(task_name)
-                if task is None or task.id not in self._at_goal or task.run != "decommission":
+                if task is None or task.id not in self._at_goal or task.plan_run != "decommission":
                     self._violate("I12", f"{name} is given up without {task_name}")
 
     def ended(self, view: View) -> None:

@@ -16,7 +16,7 @@ def open_books(world) -> list[str]:
         left.id
         for left in view.retired.values()
         if left.reservation.agent_id in seen
-        and all(volume.id in view.intents for volume in left.reservation.volumes)
+        and all(volume.id in view.destroy_intents for volume in left.reservation.volumes)
         and not there & left.reservation.resource_ids
     ]
 
@@ -69,7 +69,7 @@ def _too_small(world) -> Iterator[str]:
             if kind[0] in there and resources.labels(kind).get("resource_id") == (held.resource_id):
                 assert isinstance(amount, int)
                 there[kind[0]] += amount
-        sure = held.certain
+        sure = held.surely_existing
         wanted = {"cpus": round(sure.cpus * 1000), "mem": round(sure.memory_mb * 1000)}
         if any(there[what] < wanted[what] for what in wanted):
             yield f"{name} has {there} reserved, and {wanted} for sure on record"

@@ -8,7 +8,7 @@ the executor, and the disks that it fills name their backup.
 from collections.abc import Callable
 
 from holdfast.core.records import encode as records
-from holdfast.core.records.half_restored import made_for
+from holdfast.core.records.half_restored import restore_label_of
 from holdfast.core.records.pods import Pod
 from holdfast.service.model import ServiceSpec, backup_task
 from holdfast.state.store import Writes
@@ -44,34 +44,36 @@ class RestoreJudge:
         short = str(info["name"]).removeprefix(f"{name}-")
         if pod is None or not _is_of(pod, short, info["task_id"]["value"]):
             return  # it was decided before
-        restores = pod.source is not None and short == backup_task(pod.source.backup)
+        restores = pod.restore_source is not None and short == backup_task(
+            pod.restore_source.backup
+        )
         if restores != (ENV_RESTORES in TaskLaunch.decode(info["data"]).environment):
             self._violate("RESTORE", f"the executor is not told right what {short} of {name} is")
-        if restores and _volumes(pod) and not made_for(pod):
+        if restores and _volumes(pod) and not restore_label_of(pod):
             self._violate("RESTORE", f"the new volumes of {name} do not name their backup")
         if restores:
             return
-        if made_for(pod) and self._lacks(pod):
+        if restore_label_of(pod) and self._lacks(pod):
             self._violate("RESTORE", f"{short} of {name} starts on half restored volumes")
         assert self.target is not None
         spec = next((each for each in self.target.pods if each.type == pod.type), None)
         for other in (pod, self._pods.get(f"{pod.type}-0")):
-            if other is None or other.source is None or spec is None:
+            if other is None or other.restore_source is None or spec is None:
                 continue
-            needed = other is pod or other.source.fills_others(spec)
+            needed = other is pod or other.restore_source.fills_others(spec)
             if needed and self._lacks(other):
                 self._violate("RESTORE", f"{short} of {name} starts before {other.name} has data")
 
     def _lacks(self, pod: Pod) -> bool:
-        return self._filled.isdisjoint({*_volumes(pod), *pod.replicated})
+        return self._filled.isdisjoint({*_volumes(pod), *pod.replicated_volume_ids})
 
     def task_at_goal(self, task: Task) -> None:
         pod = self._pods.get(task.pod)
         short = str(task.info["name"]).removeprefix(f"{task.pod}-")
-        if pod is None or pod.source is None or not _is_of(pod, short, task.id):
+        if pod is None or pod.restore_source is None or not _is_of(pod, short, task.id):
             return
-        if short == backup_task(pod.source.backup):
-            self._filled |= {*_volumes(pod), *pod.replicated}
+        if short == backup_task(pod.restore_source.backup):
+            self._filled |= {*_volumes(pod), *pod.replicated_volume_ids}
             self.restored += 1
 
 

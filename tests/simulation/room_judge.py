@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from holdfast.core.offers.headroom import VALID_SECONDS
-from holdfast.core.placement.evaluate import amounts
+from holdfast.core.placement.evaluate import required_amounts
 from holdfast.core.placement.owner import ExecutorShare
 from holdfast.core.records import encode as records
 from holdfast.core.records.causes import CauseCode, has_code
@@ -50,14 +50,16 @@ class RoomJudge:
         """What is wrong if the pod was stopped to be as in `target`; empty when nothing is."""
         known = {task.id: task for task in former.tasks} if former else {}
         stopped = any(
-            has_code(task.stopping, TO_GROW) and task.id in known and not known[task.id].stopping
+            has_code(task.stop_cause, TO_GROW)
+            and task.id in known
+            and not known[task.id].stop_cause
             for task in pod.tasks
         )
         specs = {spec.type: spec for spec in target.pods}
         held = pod.reservation
         if not stopped or pod.type not in specs or held is None:
             return ""
-        cpus, memory_mb, _ = amounts(specs[pod.type], ExecutorShare())
+        cpus, memory_mb, _ = required_amounts(specs[pod.type], ExecutorShare())
         more = round(cpus - held.cpus, 3), round(memory_mb - held.memory_mb, 3)
         if max(more) <= 0:
             return ""

@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING, Any
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.framework.config import Framework, framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.starts import SchedulerStart
-from holdfast.core.records.task_records import DEAD
-from holdfast.core.settings import USUAL
+from holdfast.core.records.scheduler_starts import SchedulerStart
+from holdfast.core.records.task_records import DEAD_STATES
+from holdfast.core.settings import DEFAULT_CORE_SETTINGS
 from holdfast.core.tasks.readiness import PAUSE_SECONDS
 from holdfast.core.view import View
 from holdfast.engine.loop import Engine
@@ -109,7 +109,7 @@ class Records:
             if data is not None and path.startswith(("pods/", "retired/")):
                 runs_on = path.startswith("pods/")
                 for task in (data if runs_on else data["former"])["tasks"]:
-                    ends = task["stopping"] is not None or TaskState(task["state"]) in DEAD
+                    ends = task["stopping"] is not None or TaskState(task["state"]) in DEAD_STATES
                     self.wanted_tasks[task["id"]] = runs_on and not ends
             if data is not None and path.startswith("pods/") and data["reservation"]:
                 self.recorded_volumes |= {volume["id"] for volume in data["reservation"]["volumes"]}
@@ -292,7 +292,7 @@ class Scheduler(MadeUpMaster):
         self.framework.log, self.framework.world = self._log, world
         self.engine = self._engine_of(self.framework)
         self._roles: Sequence[str] | None = ()
-        self._over = self.framework.ended
+        self._over = self.framework.has_ended
         self._log("starts")
         self._connect_soon(0.1, 1.0)
         self._tick()
@@ -301,7 +301,7 @@ class Scheduler(MadeUpMaster):
         return FRAMEWORK if self.started is None else framework_of(self.started.definition)
 
     def _core_options(self, stored: Mapping[str, Any]) -> dict[str, Any]:
-        return {"conduct": USUAL}
+        return {"core_settings": DEFAULT_CORE_SETTINGS}
 
     def _keyring(self, core: Any) -> Keyring | None:
         return None
@@ -395,7 +395,7 @@ class Scheduler(MadeUpMaster):
 
         self._clock.after(self._clock.between(0.01, 0.3), send)
 
-    def _ask(self, question: ef.Question) -> None:
+    def _ask(self, question: ef.ExternalRequest) -> None:
         if isinstance(question, ef.InspectAgent):
             self._inspect(question)
         elif isinstance(question, ef.Relabel):
@@ -497,7 +497,7 @@ class Scheduler(MadeUpMaster):
         self._inbox.append(event)
         self._cycle_soon(0.001, 0.05)
 
-    def order(self, command: od.Order) -> "Future[ef.Reply]":
+    def order(self, command: od.AnyCommand) -> "Future[ef.Reply]":
         """An operator's command; it is answered once what came of it is stored."""
         answer: Future[ef.Reply] = Future()
         self.engine._answers[command.id] = answer
@@ -536,7 +536,7 @@ class Scheduler(MadeUpMaster):
         pods = (
             pod for each in self.framework._services.values() for pod in each.ledger.pods.values()
         )
-        proves = any(task.running and task.proving for pod in pods for task in pod.tasks)
+        proves = any(task.running and task.min_ready_since for pod in pods for task in pod.tasks)
         if proves or self._master.recovered:
             return PAUSE_SECONDS * 0.6
         return 10.0 if self._clock.now - self._last_event < 30.0 else 20.0
@@ -706,7 +706,7 @@ class Scheduler(MadeUpMaster):
                 self.post(ev.StatusReceived(status))
             case "FAILURE":
                 self.post(ev.AgentFailed(*body))
-            case "ERROR" if "removed" in body and self.framework.deregisters:
+            case "ERROR" if "removed" in body and self.framework.is_deregistering:
                 self._end_stream()
                 self.post(ev.FrameworkRemoved())
             case "ERROR":

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from holdfast.core.records.ledger import TARGET_PATH
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.service.hosted import record_path
 from holdfast.state.store import SessionLost
 from tests.simulation.services import updated

@@ -14,16 +14,16 @@ def played(service, faults, seed=1):
 
 
 def overlooks_backups(patch):
-    patch.setattr(earlier_data.EarlierData, "_backup", lambda *arguments: ())
+    patch.setattr(earlier_data.EarlierData, "_restore_newest_backup", lambda *arguments: ())
 
 
 def overlooks_peers(patch):
-    patch.setattr(peers.Peers, "have_copies", False)
-    patch.setattr(peers.Peers, "have_survivor", False)
+    patch.setattr(peers.PeerCopies, "have_copies", False)
+    patch.setattr(peers.PeerCopies, "have_survivor", False)
 
 
 def advises_nothing(patch):
-    patch.setattr(ranking.Ranking, "_needs_other_volumes", lambda *arguments: False)
+    patch.setattr(ranking.RemedyRanking, "_needs_other_volumes", lambda *arguments: False)
 
 
 STORIES = {

@@ -7,7 +7,7 @@ from hypothesis import HealthCheck
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 
-from holdfast.core.errors import Outcome
+from holdfast.core.errors import CommandOutcome
 from holdfast.core.records.ledger import Ledger
 from holdfast.service.encode import config_id
 from holdfast.service.model import PodSpec, ServiceSpec
@@ -101,11 +101,15 @@ class Operator(RuleBasedStateMachine):
             if self.world.newest.alive and answer.done():
                 told = answer.result()
                 # The update can become complete while the order is on its way.
-                assert told.outcome is Outcome.DONE or self._last_deployed() != spec, told.body
+                assert told.outcome is CommandOutcome.DONE or self._last_deployed() != spec, (
+                    told.body
+                )
 
     def _last_deployed(self) -> ServiceSpec | None:
         ledger = self.world.newest.ledger
-        return ledger.configs.get(ledger.deployed or "") if self.world.newest.alive else None
+        return (
+            ledger.configs.get(ledger.deployed_config_id or "") if self.world.newest.alive else None
+        )
 
     def _restart_with(self, spec: ServiceSpec) -> None:
         """Until the new process has taken its first step; the judge still expects the former."""

@@ -3,10 +3,10 @@
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.core.tasks import tracker
-from holdfast.core.tasks.news import News
+from holdfast.core.tasks.freshness import StatusFreshness
 from holdfast.engine import sender
 from holdfast.engine.loop import Engine
 from tests.sampling import sample
@@ -18,7 +18,7 @@ from tests.simulation.world import World
 
 @pytest.fixture(autouse=True)
 def _busy(monkeypatch):
-    monkeypatch.setattr(tracker, "MOST_LISTED", 2)
+    monkeypatch.setattr(tracker, "MAX_LISTED_PER_STEP", 2)
 
 
 def broken(seed):
@@ -72,7 +72,7 @@ def test_a_queued_kill_does_not_follow_a_launch_that_has_failed(monkeypatch):
 
     monkeypatch.setattr(World, "scheduler_type", Impatient)
     assert not seen()
-    monkeypatch.setattr(sender, "without_question", lambda call, doubted: call)
+    monkeypatch.setattr(sender, "without_doubted_tasks", lambda call, doubted: call)
     assert "LAG" in seen()
 
 
@@ -99,8 +99,10 @@ def test_a_policy_replaces_nothing_while_events_wait(monkeypatch):
 
     monkeypatch.setattr(World, "scheduler_type", Flooded)
     assert not seen()
-    act = RecoveryPolicy.act
-    monkeypatch.setattr(RecoveryPolicy, "act", lambda self, since, *rest: act(self, 1.0, *rest))
+    act = RecoveryPolicy.carry_out_due
+    monkeypatch.setattr(
+        RecoveryPolicy, "carry_out_due", lambda self, since, *rest: act(self, 1.0, *rest)
+    )
     assert "NEWS" in seen()
 
 
@@ -116,5 +118,5 @@ def test_nothing_may_stop_before_the_master_has_told_of_the_others(monkeypatch, 
         return " ".join(outcome.violations)
 
     assert ":" not in seen()
-    monkeypatch.setattr(News, "awaits_master", False)
+    monkeypatch.setattr(StatusFreshness, "awaits_master", False)
     assert f"NEWS: {what}" in seen()

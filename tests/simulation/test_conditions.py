@@ -15,8 +15,8 @@ from holdfast.core.conditions import (
     plans,
     summary,
 )
-from holdfast.core.conditions.codes import INFO, Code
-from holdfast.core.records.backups import FindingKind
+from holdfast.core.conditions.codes import INFO, ConditionCode
+from holdfast.core.records.backups import BackupFindingKind
 from holdfast.core.tasks import reports
 from tests.sampling import sample
 from tests.simulation.condition_judge import ConditionJudge
@@ -48,25 +48,27 @@ def _changing(patch, rules, change):
 
 
 def believes_a_forced_step(patch):
-    patch.setattr(plans, "_skipped", lambda view, explained: ())
+    patch.setattr(plans, "_of_skipped_steps", lambda view, explained: ())
 
 
 def overlooks_a_task_that_is_not_essential(patch):
-    patch.setattr(instances._Instance, "_lacks_task", lambda self: None)
+    patch.setattr(instances._InstanceDiagnosis, "_check_other_task_not_ready", lambda self: None)
 
 
 def overlooks_late_backups(patch):
-    for kind in (FindingKind.LATE, FindingKind.SUSPENDED):
-        patch.delitem(backups._RULES, kind)
+    for kind in (BackupFindingKind.LATE, BackupFindingKind.SUSPENDED):
+        patch.delitem(backups._CODE_AND_COMMAND, kind)
 
 
 def overlooks_a_warning(patch):
-    patch.setattr(checks, "_warns", lambda view, pod: ())
+    patch.setattr(checks, "_of_warnings", lambda view, pod: ())
 
 
 def never_ends_a_warning(patch):
-    right = reports.warned_by
-    patch.setattr(reports, "warned_by", lambda before, *report: right(before, *report) or before)
+    right = reports.warnings_after_report
+    patch.setattr(
+        reports, "warnings_after_report", lambda before, *report: right(before, *report) or before
+    )
 
 
 def ends_a_crash_loop_with_each_start(patch):
@@ -78,28 +80,30 @@ def takes_an_outage_for_planned(patch):
 
 
 def never_hears_the_end_of_a_reconciliation(patch):
-    right = cluster._unconfirmed
+    right = cluster._of_unconfirmed_tasks
 
     def unconfirmed(view):
-        return right(replace(view, link=replace(view.link, reconciling=True)))
+        return right(replace(view, mesos_link=replace(view.mesos_link, reconciling=True)))
 
-    patch.setattr(cluster, "_unconfirmed", unconfirmed)
+    patch.setattr(cluster, "_of_unconfirmed_tasks", unconfirmed)
 
 
 def takes_a_restart_for_a_failure(patch):
-    _changing(patch, "of_instances", lambda c: replace(c, severity=Code.INSTANCE_DOWN.severity))
+    _changing(
+        patch, "of_instances", lambda c: replace(c, severity=ConditionCode.INSTANCE_DOWN.severity)
+    )
 
 
 def has_a_rule_that_raises(patch):
-    patch.setattr(instances, "_doing", lambda pod: 1 / 0)
+    patch.setattr(instances, "_restart_phrase", lambda pod: 1 / 0)
 
 
 def does_not_know_since_when(patch):
-    patch.setattr(instances._Instance, "_since", lambda self: 0.0)
+    patch.setattr(instances._InstanceDiagnosis, "_down_since", lambda self: 0.0)
 
 
 def names_a_command_that_does_not_exist(patch):
-    patch.setattr(instances, "RECOVER", "holdfast recover --all")
+    patch.setattr(instances, "RECOVER_COMMAND", "holdfast recover --all")
 
 
 def counts_a_lost_instance_as_serving(patch):
@@ -107,7 +111,9 @@ def counts_a_lost_instance_as_serving(patch):
 
 
 def takes_shards_for_replicas(patch):
-    patch.setattr(availability, "_effect", lambda *given: availability.Next.TOLERATED)
+    patch.setattr(
+        availability, "_effect_if_serving", lambda *given: availability.NextFailureEffect.TOLERATED
+    )
 
 
 PLANTED = [

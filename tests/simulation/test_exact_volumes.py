@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.records import writers
+from holdfast.core.records import external_writers
 from holdfast.service.model import ExternalVolumeSpec
 from tests.simulation.test_external_volumes import DB, Storage
 
@@ -36,6 +36,6 @@ def test_it_waits_for_an_unreachable_instance_with_another_index():
 
 
 def test_the_planted_bug_of_looking_at_one_index_is_found(monkeypatch):
-    monkeypatch.setattr(writers, "_has_full_names", lambda _: False)
+    monkeypatch.setattr(external_writers, "_has_full_names", lambda _: False)
     with pytest.raises(AssertionError, match="both write to the external volume plain/v_1"):
         handed_over().waits(name="heir-0", launches=0)

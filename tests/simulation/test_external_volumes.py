@@ -7,10 +7,10 @@ import pytest
 from holdfast.api.routes.health import health
 from holdfast.api.routes.pod_bodies import explained, loss_body
 from holdfast.core.framework.view import FrameworkView
-from holdfast.core.orders import Verb
-from holdfast.core.records import writers
-from holdfast.core.recovery.proposal import proposal
-from holdfast.core.updates.existing import existing
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records import external_writers
+from holdfast.core.recovery.proposal import propose_commands
+from holdfast.core.updates.existing import existing_service
 from holdfast.notify.alerts import Level
 from holdfast.notify.subjects import Subject
 from holdfast.service.failure_model import ReplacementPolicy
@@ -93,7 +93,7 @@ class Storage(Cluster):
             assert command in text
             assert "has no volumes" not in text
 
-    def goes_on(self, verb=Verb.POD_REPLACE, name="db-0"):
+    def goes_on(self, verb=CommandVerb.POD_REPLACE, name="db-0"):
         before = self.launches(name)
         assert self.answer(verb, name, stopped=(name,))[0] == 200
         self.until(lambda: self.launches(name) > before)
@@ -107,8 +107,8 @@ def test_an_unreachable_instance_waits_until_it_is_named(pod):
     cluster = Storage(pod).cut()
     assert loss_body(cluster.view, "db-0", 0.0)["may_still_write"] == ["plain/sim_db_0"]
     for unnamed in ({}, {"force": True}, {"stopped": ("db-1",)}):
-        assert cluster.answer(Verb.POD_REPLACE, **unnamed)[0] == 409
-    assert cluster.answer(Verb.RECOVER, "all", seen=("pod replace db-0",))[0] == 409
+        assert cluster.answer(CommandVerb.POD_REPLACE, **unnamed)[0] == 409
+    assert cluster.answer(CommandVerb.RECOVER, "all", seen=("pod replace db-0",))[0] == 409
     cluster.world.newest.die()
     cluster.waits()
     cluster.goes_on()
@@ -124,7 +124,7 @@ def test_it_goes_on_by_itself_when_the_agent_is_back():
 @pytest.mark.slow
 def test_naming_it_to_give_up_its_data_confirms_it_too():
     cluster = Storage(DB).cut()
-    assert cluster.answer(Verb.POD_REPLACE, empty=("db-0",))[0] == 200
+    assert cluster.answer(CommandVerb.POD_REPLACE, empty=("db-0",))[0] == 200
     cluster.until(lambda: cluster.launches() == 2)
 
 
@@ -140,7 +140,7 @@ def test_an_agent_marked_as_gone_counts_as_fenced(replaced_before):
     cluster = Storage(DB)
     cluster.old.cut_off()
     if replaced_before:
-        cluster.answer(Verb.POD_REPLACE)
+        cluster.answer(CommandVerb.POD_REPLACE)
     cluster.waits()
     cluster.world.master.mark_gone(cluster.old)
     cluster.until(lambda: cluster.launches() == 2, seconds=60)
@@ -149,11 +149,13 @@ def test_an_agent_marked_as_gone_counts_as_fenced(replaced_before):
 def test_a_replacement_ordered_before_mesos_misses_the_agent_waits():
     cluster = Storage(DB)
     cluster.old.cut_off()
-    assert cluster.answer(Verb.POD_REPLACE)[0] == 200
+    assert cluster.answer(CommandVerb.POD_REPLACE)[0] == 200
     cluster.waits()
-    assert cluster.answer(Verb.VOLUMES_FORGET)[0] == 409
-    (action,) = proposal(cluster.view.verdicts.values(), None)
-    assert cluster.answer(Verb.RECOVER, "all", seen=(action.name,), stopped=("db-0",))[0] == 200
+    assert cluster.answer(CommandVerb.VOLUMES_FORGET)[0] == 409
+    (action,) = propose_commands(cluster.view.recovery_decisions.values(), None)
+    assert (
+        cluster.answer(CommandVerb.RECOVER, "all", seen=(action.name,), stopped=("db-0",))[0] == 200
+    )
     cluster.until(lambda: cluster.launches() == 2)
 
 
@@ -164,12 +166,12 @@ def test_an_agent_back_with_another_id_proves_nothing(task, replaced_before):
     cluster = Storage(replace(DB, tasks=(task,)))
     cluster.old.stop_process()
     if replaced_before:
-        cluster.answer(Verb.POD_REPLACE)
+        cluster.answer(CommandVerb.POD_REPLACE)
     cluster.old.lose_tasks(2 * LONG)
     cluster.old.start_process()
     cluster.run(LONG)
     cluster.waits()
-    cluster.goes_on(Verb.POD_RESTART)
+    cluster.goes_on(CommandVerb.POD_RESTART)
     cluster.end()
 
 
@@ -177,7 +179,7 @@ def test_an_agent_back_with_another_id_proves_nothing(task, replaced_before):
 def test_a_confirmation_is_void_once_the_task_is_seen_again():
     cluster = Storage(replace(DB, replacement=None)).cut()
     cluster.old.kill = lambda task_id: None  # it outlasts the restart
-    assert cluster.answer(Verb.POD_RESTART, stopped=("db-0",))[0] == 200
+    assert cluster.answer(CommandVerb.POD_RESTART, stopped=("db-0",))[0] == 200
     cluster.old.join(reset=False)
     cluster.run(60.0)
     cluster.cut().waits()
@@ -262,7 +264,9 @@ def test_a_restore_waits():
     pod = replace(DB, tasks=(WITH_DATA, services._backup("nightly")), min_serving_copies=None)
     spec = replace(service(pod), plans=services.backup_plans("db", "nightly"))
     cluster = Storage(spec=spec).deployed().cut()
-    status, text = cluster.answer(Verb.POD_RESTORE, "1a2b3c4d", found=listed(saved()), force=True)
+    status, text = cluster.answer(
+        CommandVerb.POD_RESTORE, "1a2b3c4d", found=listed(saved()), force=True
+    )
     assert (status, "--confirm db-0:stopped" in text) == (200, True)
     cluster.waits()
 
@@ -270,25 +274,25 @@ def test_a_restore_waits():
 def test_a_return_to_a_former_volume_waits():
     cluster = Storage(replace(DB, tasks=(WITH_DATA,))).deployed()
     (volume,) = cluster.pod("db-0").reservation.volumes
-    cluster.answer(Verb.MAINTENANCE_START, cluster.old.hostname)
-    cluster.answer(Verb.POD_REPLACE)
+    cluster.answer(CommandVerb.MAINTENANCE_START, cluster.old.hostname)
+    cluster.answer(CommandVerb.POD_REPLACE)
     cluster.until(lambda: cluster.launches() == 2 and "db-0-node" in cluster.tasks())
     cluster.run(30.0)
-    cluster.answer(Verb.MAINTENANCE_END, cluster.old.hostname)
+    cluster.answer(CommandVerb.MAINTENANCE_END, cluster.old.hostname)
     cluster.old = cluster.agent_of("db-0-node")
-    cluster.cut().order(Verb.VOLUMES_RESTORE, volume.id)
+    cluster.cut().order(CommandVerb.VOLUMES_RESTORE, volume.id)
     cluster.waits("restart", launches=2)
-    cluster.goes_on(Verb.POD_RESTART)
+    cluster.goes_on(CommandVerb.POD_RESTART)
 
 
 @pytest.mark.slow
 def test_an_instance_replaced_without_a_confirmation_on_record_still_restarts(monkeypatch):
     """As the records of a release that did not ask."""
     with monkeypatch.context() as patch:
-        patch.setattr(writers, "unfenced_volumes", lambda *_: set())
+        patch.setattr(external_writers, "unfenced_volumes", lambda *_: set())
         cluster = Storage(replace(DB, external_volumes=(UNDECLARED,))).cut()
     assert cluster.launches() == 2
-    assert cluster.answer(Verb.POD_RESTART)[0] == 200
+    assert cluster.answer(CommandVerb.POD_RESTART)[0] == 200
     cluster.until(lambda: cluster.launches() == 3)
 
 
@@ -309,9 +313,9 @@ def test_a_stored_mount_of_the_own_driver_opens_but_is_not_launched_again(monkey
     cluster.world.newest.die()
     cluster.run(120.0)
     assert "db-0-node" in cluster.tasks()
-    (of_a_changed_file,) = existing(cluster.view).refusals(service(replace(pod, count=2)))
+    (of_a_changed_file,) = existing_service(cluster.view).refusals(service(replace(pod, count=2)))
     assert "without fencing" in of_a_changed_file.message
-    assert cluster.answer(Verb.POD_RESTART)[0] == 200
+    assert cluster.answer(CommandVerb.POD_RESTART)[0] == 200
     cluster.run(120.0)
     assert cluster.launches() == 1
     assert "without fencing" in str(cluster.view.explanations["db-0"])

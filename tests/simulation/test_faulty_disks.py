@@ -44,7 +44,7 @@ def run_story(monkeypatch, fault):
 
 
 def does_not_store_it(patch):
-    patch.setattr(reports, "note_state", lambda *given: given[2])
+    patch.setattr(reports, "record_reported_fault", lambda *given: given[2])
 
 
 def never_deletes_it(patch):

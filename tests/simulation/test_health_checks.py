@@ -37,11 +37,13 @@ def test_an_update_waits_for_each_health_check(monkeypatch, restarts):
 
 
 def goes_on_without_the_health_check(patch):
-    patch.setattr(Readiness, "available_at", lambda self, status, pod, task: self.due(pod, task))
+    patch.setattr(
+        Readiness, "available_at", lambda self, status, pod, task: self.wait_ends_at(pod, task)
+    )
 
 
 def takes_silence_for_health(patch):
-    patch.setattr(checks, "_not_passed", lambda *arguments: None)
+    patch.setattr(checks, "_never_passed_condition", lambda *arguments: None)
 
 
 @pytest.mark.parametrize(

@@ -56,6 +56,6 @@ def test_an_update_waits_only_as_long_as_it_must(monkeypatch, pods, restarts):
 
 
 def test_a_gate_that_takes_it_for_ready_is_found(monkeypatch):
-    monkeypatch.setattr(Gate, "unready", lambda self, now: frozenset())
+    monkeypatch.setattr(Gate, "unready_instances", lambda self, now: frozenset())
     (found, *_) = run_lagging(monkeypatch, 0, ["slow-2"])[0].violations
     assert found.startswith("I6")

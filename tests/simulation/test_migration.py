@@ -195,8 +195,8 @@ def test_a_rollback_keeps_that_a_volume_has_data_if_the_last_launch_was_dropped(
 )
 def test_a_rollback_keeps_what_became_of_a_task(capture, since):
     before, after = there_and_back(Disk(capture).start(), lambda _, task: task.update(since))
-    assert [replace(task, failed=None) for task in after.tasks] == [
-        replace(task, failed=None) for task in before.tasks
+    assert [replace(task, last_failure=None) for task in after.tasks] == [
+        replace(task, last_failure=None) for task in before.tasks
     ]
 
 
@@ -214,7 +214,7 @@ def test_a_task_launched_since_inherits_nothing_of_the_launch_before(capture):
 
     _, after = there_and_back(disk.start(), relaunch)
     (task,) = [task for task in after.tasks if task.id == "again"]
-    assert (task.stopping, task.confirmed_stopped) == (None, False)
+    assert (task.stop_cause, task.confirmed_stopped) == (None, False)
 
 
 def test_the_copy_of_an_earlier_upgrade_is_never_used():

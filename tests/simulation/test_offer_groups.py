@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core.offers import evaluator, held, turns
+from holdfast.core.offers import evaluator, held_offers, rounds
 from tests.sampling import sample
 from tests.simulation import faults
 from tests.simulation.recheck import Sliced
@@ -15,10 +15,10 @@ SEEDS = (0, *(pytest.param(seed, marks=pytest.mark.long) for seed in (1, 2)))
 
 @pytest.fixture(autouse=True)
 def _two_agents_are_many(monkeypatch):
-    monkeypatch.setattr(held, "GROUP", 2)
-    monkeypatch.setattr(held, "MOST_RANKED", 2)
-    monkeypatch.setattr(turns, "FEW", 0)
-    monkeypatch.setattr(evaluator, "MOST_WORK", 1)
+    monkeypatch.setattr(held_offers, "GROUP_SIZE", 2)
+    monkeypatch.setattr(held_offers, "MAX_RANKED_PER_STEP", 2)
+    monkeypatch.setattr(rounds, "FEW_INSTANCES", 0)
+    monkeypatch.setattr(evaluator, "MAX_WORK", 1)
     monkeypatch.setattr(Scheduler, "framework_type", Sliced)
 
 

@@ -15,7 +15,7 @@ SCHEDULE = [
     Fault(115.0, "update", 1),
     Fault(150.0, "pod_replace", 1),
     Fault(250.0, "older", 0),
-    Fault(450.0, "newest", 0),
+    Fault(450.0, "latest_ids", 0),
 ]
 """A copy is taken, then instances move and change; the copy is restored, and at last the newest."""
 
@@ -28,7 +28,7 @@ def run_with_copies(monkeypatch: pytest.MonkeyPatch, service: str) -> Outcome:
 
     def restore(world: World, name: str) -> None:
         world.log(f"the {name} records are restored")
-        copies.setdefault("newest", dict(world.records.raw))
+        copies.setdefault("latest_ids", dict(world.records.raw))
         world.newest.die()
         world.judge.stamps.has_other_records = True
         world.records.raw.clear()
@@ -36,7 +36,9 @@ def run_with_copies(monkeypatch: pytest.MonkeyPatch, service: str) -> Outcome:
 
     monkeypatch.setitem(faults.KINDS, "copy", copy)
     monkeypatch.setitem(faults.KINDS, "older", lambda world, pick: restore(world, "older"))
-    monkeypatch.setitem(faults.KINDS, "newest", lambda world, pick: restore(world, "newest"))
+    monkeypatch.setitem(
+        faults.KINDS, "latest_ids", lambda world, pick: restore(world, "latest_ids")
+    )
     return run(0, SCHEDULE, service=service, patience=100.0)
 
 
@@ -56,6 +58,6 @@ def test_to_kill_it_instead_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
             return True
 
     for module in (ledger, load):
-        monkeypatch.setattr(module, "newest", lambda ids: Everything())
+        monkeypatch.setattr(module, "latest_ids", lambda ids: Everything())
     (found, *_) = run_with_copies(monkeypatch, "serial").violations
     assert found.startswith("LIVES")

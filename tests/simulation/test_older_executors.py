@@ -3,7 +3,7 @@
 import pytest
 
 from holdfast.core.plans import actions
-from holdfast.core.plans.older_executor import NO_LACK
+from holdfast.core.plans.older_executor import NOTHING_MISSING
 from tests.older_executors import executors_of
 from tests.sampling import sample
 from tests.simulation import faults
@@ -46,6 +46,6 @@ def test_with_the_faults_of_a_seed(monkeypatch, seed):
 
 
 def test_to_join_it_anyway_is_found(monkeypatch):
-    monkeypatch.setattr(actions, "executor_lack", lambda *_: NO_LACK)
+    monkeypatch.setattr(actions, "missing_executor_features", lambda *_: NOTHING_MISSING)
     (found, *_) = run_upgraded(monkeypatch, "0.1.0", 0, UPDATES, "steps").violations
     assert found.startswith("SKIPPED")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from tests.sampling import sample
 from tests.simulation import faults
 from tests.simulation.faults import Fault
@@ -32,18 +32,18 @@ def test_only_named_reservations_of_a_forgotten_machine_go(
 
     def forget(world: World, pick: int) -> None:
         for left in world.newest.view.retired.values():
-            world.order(od.Verb.VOLUMES_FORGET, left.reservation.resource_id)
+            world.order(od.CommandVerb.VOLUMES_FORGET, left.reservation.resource_id)
 
     def free(world: World, pick: int) -> None:
         before.update(quarantined(world))
         named.extend(name for name, kind in before.items() if kind in ("cpus", "ports"))
         for name in named:
-            world.order(od.Verb.VOLUMES_DESTROY, name)
+            world.order(od.CommandVerb.VOLUMES_DESTROY, name)
         world.newest.faults.crash_in = crash
 
     def look(world: World, pick: int) -> None:
         after.update(quarantined(world))
-        assert not world.newest.view.intents
+        assert not world.newest.view.destroy_intents
 
     for action in (forget, free, look):
         monkeypatch.setitem(faults.KINDS, action.__name__, action)

@@ -53,7 +53,7 @@ def _serving(index: int) -> Pod:
     tasks = (
         Task(name, f"{name}-{index}", "config", TaskState.RUNNING, ready=True) for name in TASKS
     )
-    return Pod("duo", index, held, tuple(tasks), deployed="config")
+    return Pod("duo", index, held, tuple(tasks), deployed_config_id="config")
 
 
 @pytest.fixture
@@ -100,7 +100,7 @@ def test_what_another_of_its_name_left_says_nothing(stored: Stored) -> None:
     stored.replace("duo-0")
     (left,) = stored.ledger.retired.values()
     elsewhere = replace(left.reservation, resource_id="earlier")
-    former = replace(left.former, reservation=elsewhere, tasks=())
-    stored.ledger.put_retired(replace(left, id="earlier", former=former))
+    former = replace(left.former_record, reservation=elsewhere, tasks=())
+    stored.ledger.put_retired(replace(left, id="earlier", former_record=former))
     stored.store()
     assert stored.violations == ["I6"]

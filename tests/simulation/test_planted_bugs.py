@@ -21,21 +21,21 @@ from holdfast.core.framework import guard
 from holdfast.core.instances import availability
 from holdfast.core.offers import giving_up, headroom, offered_agents, placing, unexpected_resources
 from holdfast.core.offers.offered_agents import OfferedAgents
-from holdfast.core.offers.revive import Demand
+from holdfast.core.offers.revive import OfferDemand
 from holdfast.core.placement import difference, evaluate
 from holdfast.core.placement.constraints import Refusal, first_refusal
 from holdfast.core.placement.difference import Placement
-from holdfast.core.placement.evaluate import join, resume
+from holdfast.core.placement.evaluate import place_in_running_executor, place_on_reservation
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.plans import actions as moves
-from holdfast.core.plans import claims as jobs
 from holdfast.core.plans import derive_recovery, failing_first, progress, start_order, stopping
-from holdfast.core.records import configs, plan, step_status, writers
+from holdfast.core.plans import jobs as jobs
+from holdfast.core.records import configs, external_writers, plan, step_status
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import Canary
 from holdfast.core.records.pods import Pod, Retired
-from holdfast.core.records.reservations import Reservation, Seen, Volume
-from holdfast.core.records.starts import SchedulerStart, StartMeaning, same
+from holdfast.core.records.reservations import ExistingResources, Reservation, Volume
+from holdfast.core.records.scheduler_starts import SchedulerStart, StartMeaning, is_same_definition
 from holdfast.core.recovery import assessment, decision
 from holdfast.core.tasks import consequences, kills, readiness
 from holdfast.core.tasks import reconciler as reconcile
@@ -79,11 +79,11 @@ def sends_before_it_stores(patch: pytest.MonkeyPatch) -> None:
 
 def goes_on_once_it_is_ready(patch: pytest.MonkeyPatch) -> None:
     """An updated instance counts as available at once, though it may crash some seconds later."""
-    patch.setattr(readiness.Readiness, "due", lambda self, pod, task: 0.0)
+    patch.setattr(readiness.Readiness, "wait_ends_at", lambda self, pod, task: 0.0)
 
 
 def starts_beside_its_predecessor(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(start_order.StartOrder, "_predecessor", lambda self, name: None)
+    patch.setattr(start_order.StartOrder, "_why_predecessor_may_run", lambda self, name: None)
 
 
 def makes_missing_volumes_anew(patch: pytest.MonkeyPatch) -> None:
@@ -92,9 +92,9 @@ def makes_missing_volumes_anew(patch: pytest.MonkeyPatch) -> None:
             replace(argument, confirmed=False) if isinstance(argument, Reservation) else argument
             for argument in arguments
         ]
-        return resume(*changed)
+        return place_on_reservation(*changed)
 
-    patch.setattr(placing, "resume", forgetful)
+    patch.setattr(placing, "place_on_reservation", forgetful)
 
 
 def takes_what_is_labelled_for_others(patch: pytest.MonkeyPatch) -> None:
@@ -119,12 +119,12 @@ def takes_what_is_labelled_for_others(patch: pytest.MonkeyPatch) -> None:
         return replace(volume, id=found.persistence_id), found.raw
 
     def holding(self: OfferedAgents, held: Reservation) -> AgentPool | None:
-        return next((pool for pool in self.by_key.values() if pool.reserved), None)
+        return next((pool for pool in self.pools_by_key.values() if pool.reserved), None)
 
     made = AgentPool.__init__
     patch.setattr(AgentPool, "__init__", count)
-    patch.setattr(difference._Difference, "reserved_volume", reserved_volume)
-    patch.setattr(OfferedAgents, "holding", holding)
+    patch.setattr(difference._ReservationChange, "_volume_on_reserved_disk", reserved_volume)
+    patch.setattr(OfferedAgents, "pool_that_offers", holding)
     patch.setattr(evaluate, "missing_parts", lambda held, seen: [])
 
 
@@ -145,7 +145,7 @@ def ignores_zones(patch: pytest.MonkeyPatch) -> None:
 
 
 def goes_abroad(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(evaluate, "other_region", lambda pod, pool, home: None)
+    patch.setattr(evaluate, "region_refusal", lambda pod, pool, home: None)
 
 
 def gives_up_places_with_data(patch: pytest.MonkeyPatch) -> None:
@@ -168,7 +168,7 @@ def destroys_what_nobody_named(patch: pytest.MonkeyPatch) -> None:
     ) -> str | None:
         return resource.persistence_id
 
-    patch.setattr(unexpected_resources.UnexpectedResources, "_ordered", ordered)
+    patch.setattr(unexpected_resources.UnexpectedResources, "_volume_to_destroy", ordered)
 
 
 def takes_all_of_its_role_for_its_own(patch: pytest.MonkeyPatch) -> None:
@@ -178,42 +178,44 @@ def takes_all_of_its_role_for_its_own(patch: pytest.MonkeyPatch) -> None:
 
 def begins_anew_without_looking(patch: pytest.MonkeyPatch) -> None:
     """Whoever has no records takes the service for a new one."""
-    patch.setattr(first_start, "claims", lambda *others: ())
+    patch.setattr(first_start, "find_own_traces", lambda *others: ())
 
 
 def frees_nothing(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(unexpected_resources.UnexpectedResources, "clean", lambda self, *others: [])
+    patch.setattr(
+        unexpected_resources.UnexpectedResources, "cleanup_operations", lambda self, *others: []
+    )
 
 
 def kills_but_once(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(kills, "AGAIN_SECONDS", 1e9)
+    patch.setattr(kills, "KILL_AGAIN_SECONDS", 1e9)
 
 
 def skips_steps(patch: pytest.MonkeyPatch) -> None:
     def candidates(self: progress.PhaseProgress, index: int) -> list[plan.Step]:
-        return [s for s in self.steps_of(index) if s.status is not plan.Status.COMPLETE]
+        return [s for s in self.steps_of(index) if s.status is not plan.PlanStatus.COMPLETE]
 
     patch.setattr(progress.PhaseProgress, "candidates_of", candidates)
 
 
 def ignores_max_unavailable(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(gate, "exceeds", lambda limit, down, taken: False)
+    patch.setattr(gate, "exceeds_limit", lambda limit, down, taken: False)
 
 
 def joins_without_looking(patch: pytest.MonkeyPatch) -> None:
     """Whether another task of the resource set still runs."""
 
-    def seen(self: AgentPool, held: Reservation) -> Seen:
-        return Seen(1e6, 1e6, 1e6, held.host_ports, frozenset())
+    def seen(self: AgentPool, held: Reservation) -> ExistingResources:
+        return ExistingResources(1e6, 1e6, 1e6, held.host_ports, frozenset())
 
     def blind(owner: Any, pod: Any, name: str, held: Any, tasks: Any, pool: AgentPool) -> Any:
         with pytest.MonkeyPatch.context() as inner:
-            inner.setattr(AgentPool, "seen", seen)
-            return join(owner, pod, name, held, tasks, pool)
+            inner.setattr(AgentPool, "offered_parts", seen)
+            return place_in_running_executor(owner, pod, name, held, tasks, pool)
 
-    patch.setattr(placing, "join", blind)
-    patch.setattr(jobs, "_claims", lambda *arguments: {})
-    patch.setattr(moves, "_in_the_way", lambda *work: None)
+    patch.setattr(placing, "place_in_running_executor", blind)
+    patch.setattr(jobs, "_find_lock_holders", lambda *arguments: {})
+    patch.setattr(moves, "_action_before_launch", lambda *work: None)
 
 
 def lets_canaries_go_by_itself(patch: pytest.MonkeyPatch) -> None:
@@ -221,32 +223,32 @@ def lets_canaries_go_by_itself(patch: pytest.MonkeyPatch) -> None:
 
 
 def takes_all_for_essential(patch: pytest.MonkeyPatch) -> None:
-    honest, honest_unwell = moves._in_the_way, step_status.unwell
+    honest, honest_unwell = moves._action_before_launch, step_status.tasks_to_recover
 
     def all_essential(spec: PodSpec) -> PodSpec:
         return replace(spec, tasks=tuple(replace(task, essential=True) for task in spec.tasks))
 
-    def in_the_way(work: moves.Work, *others: Any) -> moves.Move:
+    def in_the_way(work: moves.PlanWork, *others: Any) -> moves.NextAction:
         return honest(replace(work, spec=all_essential(work.spec)), *others)
 
     def unwell(spec: PodSpec, *others: Any) -> tuple[str, ...]:
         return honest_unwell(all_essential(spec), *others)
 
-    patch.setattr(derive_recovery, "unwell", unwell)
-    patch.setattr(moves, "_in_the_way", in_the_way)
+    patch.setattr(derive_recovery, "tasks_to_recover", unwell)
+    patch.setattr(moves, "_action_before_launch", in_the_way)
 
 
 def never_suppresses(patch: pytest.MonkeyPatch) -> None:
-    honest = Demand.__init__
+    honest = OfferDemand.__init__
 
-    def begin(self: Demand, out: Any, suppresses: bool = True) -> None:
+    def begin(self: OfferDemand, out: Any, suppresses: bool = True) -> None:
         honest(self, out, suppresses=False)
 
-    patch.setattr(Demand, "__init__", begin)
+    patch.setattr(OfferDemand, "__init__", begin)
 
 
 def never_asks(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Reconciler, "due", lambda self, now: ())
+    patch.setattr(Reconciler, "take_due_tasks", lambda self, now: ())
 
 
 def asks_but_once(patch: pytest.MonkeyPatch) -> None:
@@ -255,7 +257,7 @@ def asks_but_once(patch: pytest.MonkeyPatch) -> None:
 
 
 def forgets_offers_it_failed_to_decline(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(FailedCalls, "failed", lambda self, *others: None)
+    patch.setattr(FailedCalls, "on_call_failed", lambda self, *others: None)
 
 
 def never_acknowledges(patch: pytest.MonkeyPatch) -> None:
@@ -289,7 +291,7 @@ def launches_at_once_what_is_replaced(patch: pytest.MonkeyPatch) -> None:
 
 
 def forgets_what_others_owe(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(consequences, "owe_restarts", lambda ledger, replaced: [])
+    patch.setattr(consequences, "mark_dependents_for_restart", lambda ledger, replaced: [])
 
 
 def lets_go_without_the_last_steps(patch: pytest.MonkeyPatch) -> None:
@@ -297,7 +299,7 @@ def lets_go_without_the_last_steps(patch: pytest.MonkeyPatch) -> None:
 
 
 def takes_back_an_emptied_instance(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(updates, "refused_returns", lambda *arguments: ())
+    patch.setattr(updates, "hand_over_refusals", lambda *arguments: ())
 
 
 def uninstalls_without_orders(patch: pytest.MonkeyPatch) -> None:
@@ -310,7 +312,7 @@ def uninstalls_without_orders(patch: pytest.MonkeyPatch) -> None:
         names = {v.id for left in retired for v in left.reservation.volumes}
         return resource.persistence_id if resource.persistence_id in names else None
 
-    patch.setattr(unexpected_resources.UnexpectedResources, "_ordered", ordered)
+    patch.setattr(unexpected_resources.UnexpectedResources, "_volume_to_destroy", ordered)
     patch.setattr(Ledger, "put_intent", lambda self, intent: None)
 
 
@@ -325,16 +327,18 @@ def tears_down_at_once(patch: pytest.MonkeyPatch) -> None:
 
 
 def asks_nobody_before_it_stops(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(disruption_check.DisruptionChecks, "refusal", lambda self, *others, **more: None)
+    patch.setattr(
+        disruption_check.DisruptionChecks, "request_approval", lambda self, *others, **more: None
+    )
 
 
 def stops_without_looking_for_room(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(headroom.Headroom, "refusal", lambda self, pod, spec, now: None)
+    patch.setattr(headroom.Headroom, "reason_to_keep_running", lambda self, pod, spec, now: None)
 
 
 def keeps_a_yes_for_ever(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(disruption_check, "VALID_SECONDS", 1e9)
-    patch.setattr(disruption_check.DisruptionChecks, "done", lambda self, name: None)
+    patch.setattr(disruption_check.DisruptionChecks, "on_stop", lambda self, name: None)
 
 
 def runs_again_what_has_finished(patch: pytest.MonkeyPatch) -> None:
@@ -347,16 +351,20 @@ def replaces_what_was_drained(patch: pytest.MonkeyPatch) -> None:
 
 
 def replaces_what_is_serviced(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(assessment, "serviced", lambda failed, windows, now: failed)
+    patch.setattr(assessment, "adjusted_for_maintenance", lambda failed, windows, now: failed)
 
 
 def updates_a_replacement_without_room(patch: pytest.MonkeyPatch) -> None:
-    honest = jobs._job
-    patch.setattr(jobs, "_job", lambda *given: (job := honest(*given)) and replace(job, anew=False))
+    honest = jobs._make_job
+    patch.setattr(
+        jobs,
+        "_make_job",
+        lambda *given: (job := honest(*given)) and replace(job, is_being_filled=False),
+    )
 
 
 def overlooks_a_lost_agent_without_tasks(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(instances, "_lost_host", lambda view, pod: "")
+    patch.setattr(instances, "_host_of_lost_agent", lambda view, pod: "")
 
 
 def updates_to_whatever_leads(patch: pytest.MonkeyPatch) -> None:
@@ -365,17 +373,21 @@ def updates_to_whatever_leads(patch: pytest.MonkeyPatch) -> None:
     def always(
         start: SchedulerStart, last: SchedulerStart | None, target: ServiceSpec
     ) -> StartMeaning:
-        return StartMeaning.NOTHING if same(start.definition, target) else StartMeaning.UPDATE
+        return (
+            StartMeaning.NOTHING
+            if is_same_definition(start.definition, target)
+            else StartMeaning.UPDATE
+        )
 
-    patch.setattr(updates, "meaning", always)
+    patch.setattr(updates, "meaning_of_start", always)
 
 
 def gives_up_what_nobody_named(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(instance_commands, "refuse_unnamed", lambda loss, named, now: None)
+    patch.setattr(instance_commands, "refuse_unconfirmed_loss", lambda loss, named, now: None)
 
 
 def lets_policies_give_up_the_only_copy(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(decision, "only_copy", lambda spec, others: None)
+    patch.setattr(decision, "why_may_be_only_copy", lambda spec, others: None)
 
 
 def gives_back_an_empty_volume(patch: pytest.MonkeyPatch) -> None:
@@ -390,22 +402,22 @@ def gives_back_an_empty_volume(patch: pytest.MonkeyPatch) -> None:
 
 def starts_what_fails_as_it_was(patch: pytest.MonkeyPatch) -> None:
     """An instance that crashes keeps the definition with which it does, however svc.yml changed."""
-    patch.setattr(failing_first, "fails_as_it_is", lambda *others: False)
+    patch.setattr(failing_first, "is_old_definition_failing", lambda *others: False)
 
 
 def takes_every_driver_to_fence(patch: pytest.MonkeyPatch) -> None:
     """An instance starts elsewhere while its former task may write to its external volume."""
-    patch.setattr(writers, "unfenced_volumes", lambda *others: set())
+    patch.setattr(external_writers, "unfenced_volumes", lambda *others: set())
 
 
 def takes_the_end_of_a_task_for_an_unmount(patch: pytest.MonkeyPatch) -> None:
     """An instance starts elsewhere while its former container has its external volume mounted."""
-    patch.setattr(writers, "_may_be_mounted", lambda *others: False)
+    patch.setattr(external_writers, "_may_be_mounted", lambda *others: False)
 
 
 def hands_over_at_once(patch: pytest.MonkeyPatch) -> None:
     """A service takes an external volume to which a task of another service may still write."""
-    patch.setattr(guard, "still_written", lambda spec, services: None)
+    patch.setattr(guard, "why_second_writer", lambda spec, services: None)
 
 
 def rebuilds_by_labels_alone(patch: pytest.MonkeyPatch) -> None:

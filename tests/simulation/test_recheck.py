@@ -6,7 +6,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.plans import waiters
 from tests.simulation.run import briefly, played, scenario_of
 from tests.simulation.services import SERVICES
@@ -33,7 +33,7 @@ def test_the_task_of_a_backup_has_one_owner_after_a_move() -> None:
 def test_a_kill_is_repeated_at_most_a_second_late_if_no_event_concerns_the_service() -> None:
     world = World(made_up_offers.service(1)).settle()
     world.agents["agent-1"].reachable = False
-    assert world.order(od.Verb.POD_RESTART, "db-0") == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-0") == 200
     steps = [world.step(ev.EchoWanted(), after=seconds) for seconds in (4.75, 0.5, 0.5)]
     kills = [sum(isinstance(each, ef.Kill) for each in effects) for effects in steps]
     assert kills == [0, 0, 1]

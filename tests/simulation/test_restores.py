@@ -62,7 +62,9 @@ def serves_before_the_data_is_there(patch: pytest.MonkeyPatch) -> None:
 
 
 def lets_the_others_begin_empty(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(StartOrder, "awaits_data", lambda self, name, spec: self._predecessor(name))
+    patch.setattr(
+        StartOrder, "why_start_waits", lambda self, name, spec: self._why_predecessor_may_run(name)
+    )
 
 
 def labels_no_volume(patch: pytest.MonkeyPatch) -> None:

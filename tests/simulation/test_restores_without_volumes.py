@@ -5,10 +5,10 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.backups.way_back import failing_restore
-from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.summary import conditions
-from holdfast.core.orders import Verb
+from holdfast.core.backups.failing_restores import failing_restore
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.conditions.summary import all_conditions
+from holdfast.core.operator_commands import CommandVerb
 from tests.simulation import services
 from tests.simulation.agent import Agent
 from tests.simulation.test_external_volumes import BARE, DB, PLAIN, WITH_DATA, Storage, service
@@ -32,7 +32,7 @@ def restoring(task=BARE, external=()):
     spec = replace(service(pod), plans=services.backup_plans("db", "nightly"))
     cluster = Storage(spec=spec).deployed()
     found = listed(saved(volumes=()))
-    assert cluster.answer(Verb.POD_RESTORE, "1a2b3c4d", found=found, force=True)[0] == 200
+    assert cluster.answer(CommandVerb.POD_RESTORE, "1a2b3c4d", found=found, force=True)[0] == 200
     return cluster
 
 
@@ -43,7 +43,7 @@ def failing(**pod):
 
 
 def give_up(cluster):
-    return cluster.answer(Verb.PLAN_FORCE_COMPLETE, "recovery", phase=PHASE)
+    return cluster.answer(CommandVerb.PLAN_FORCE_COMPLETE, "recovery", phase=PHASE)
 
 
 def serves_again(cluster):
@@ -51,7 +51,7 @@ def serves_again(cluster):
     assert RESTORE not in cluster.tasks()
     before = cluster.launched().count(RESTORE)
     cluster.run(600.0)
-    assert (cluster.launched().count(RESTORE), cluster.pod("db-0").replaced) == (before, None)
+    assert (cluster.launched().count(RESTORE), cluster.pod("db-0").predecessor) == (before, None)
     assert not cluster.view.retired
     cluster.end()
 
@@ -59,13 +59,17 @@ def serves_again(cluster):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("verb", "target"),
-    [(Verb.POD_REPLACE, "db-0"), (Verb.POD_RESTART, "db-0"), (Verb.PLAN_STOP, "recovery")],
+    [
+        (CommandVerb.POD_REPLACE, "db-0"),
+        (CommandVerb.POD_RESTART, "db-0"),
+        (CommandVerb.PLAN_STOP, "recovery"),
+    ],
 )
 def test_other_commands_do_not_end_it(verb, target):
     cluster = failing()
     cluster.answer(verb, target)
     cluster.run(300.0)
-    assert cluster.pod("db-0").source is not None
+    assert cluster.pod("db-0").restore_source is not None
     assert SERVER not in cluster.tasks()
 
 
@@ -83,9 +87,9 @@ def test_the_command_that_is_named_ends_it(runs):
 
 def test_the_answer_tells_of_a_paused_recovery():
     cluster = failing()
-    cluster.answer(Verb.PLAN_INTERRUPT, "recovery")
+    cluster.answer(CommandVerb.PLAN_INTERRUPT, "recovery")
     assert "`holdfast plan resume recovery`" in give_up(cluster)[1]
-    cluster.answer(Verb.PLAN_CONTINUE, "recovery")
+    cluster.answer(CommandVerb.PLAN_CONTINUE, "recovery")
     serves_again(cluster)
 
 
@@ -116,7 +120,9 @@ def test_no_server_starts_on_a_half_restored_volume(pod):
 
 @pytest.mark.slow
 def test_the_planted_bug_gives_up_with_volumes_is_found(monkeypatch):
-    monkeypatch.setattr("holdfast.core.backups.give_up.can_give_up", lambda _spec, _pod: True)
+    monkeypatch.setattr(
+        "holdfast.core.backups.give_up.can_give_up_restore", lambda _spec, _pod: True
+    )
     assert starts_without_its_backup(failing(external=(PLAIN,)))
     with pytest.raises(AssertionError, match="I15"):
         starts_without_its_backup(failing(task=WITH_DATA))
@@ -124,12 +130,16 @@ def test_the_planted_bug_gives_up_with_volumes_is_found(monkeypatch):
 
 @pytest.mark.parametrize("task", [BARE, WITH_DATA])
 def test_the_condition_speaks_only_of_volumes_that_it_has(task):
-    (found,) = (c for c in conditions(failing(task=task).view) if c.code is Code.RESTORE_FAILING)
+    (found,) = (
+        c
+        for c in all_conditions(failing(task=task).view)
+        if c.code is ConditionCode.RESTORE_FAILING
+    )
     assert ("volume" in found.text + found.data) == (task is WITH_DATA)
 
 
 def test_a_lost_agent_and_a_restart_speak_of_no_volumes():
     cluster = Storage(replace(DB, external_volumes=(), replacement=None)).deployed()
-    assert "volume" not in cluster.answer(Verb.POD_RESTART)[1]
-    told = [each.data for each in conditions(cluster.cut().view) if each.instance == "db-0"]
+    assert "volume" not in cluster.answer(CommandVerb.POD_RESTART)[1]
+    told = [each.data for each in all_conditions(cluster.cut().view) if each.instance == "db-0"]
     assert told == ["It has no volumes."]

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.conditions.labels import of_labels
+from holdfast.core.conditions.reservation_labels import of_labels
 from holdfast.core.offers.relabelling import HOLD_SECONDS
 from tests.old_labels import old_labels
 from tests.simulation import faults, resources

@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core.framework import scheduler
-from holdfast.core.records.handover import why_in_doubt
-from holdfast.core.records.unrecorded import Unrecorded
+from holdfast.core.records.handover import why_records_unproven
+from holdfast.core.records.unrecorded import UnrecordedSearch
 from holdfast.state.seal import Handover
 from tests.sampling import sample
 from tests.simulation.standbys import Story, play, story_of
@@ -23,9 +23,9 @@ def judges(changed: Callable[[Handover], Handover]) -> Bug:
     """Return a bug that makes the evidence fit."""
 
     def lenient(handover: Handover) -> str | None:
-        return why_in_doubt(changed(handover) if handover.seal else handover)
+        return why_records_unproven(changed(handover) if handover.seal else handover)
 
-    return lambda patch: patch.setattr(scheduler, "why_in_doubt", lenient)
+    return lambda patch: patch.setattr(scheduler, "why_records_unproven", lenient)
 
 
 ignores_the_digest = judges(lambda h: replace(h, seal=replace(h.seal, records=h.found.records)))
@@ -34,19 +34,27 @@ ignores_the_connection = judges(lambda h: replace(h, asked=0))
 
 
 def confirms_unchecked(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Unrecorded, "confirms", property(lambda self: not self._has_found))
+    patch.setattr(
+        UnrecordedSearch, "can_confirm_records", property(lambda self: not self._found_unrecorded)
+    )
 
 
 def confirms_what_it_found(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Unrecorded, "confirms", property(lambda self: self._told and self._has_checked))
+    patch.setattr(
+        UnrecordedSearch,
+        "can_confirm_records",
+        property(lambda self: self._reconciliation_complete and self._subscription_offers_seen),
+    )
 
 
 def overlooks_volumes(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Unrecorded, "found_reservation", lambda self: None)
+    patch.setattr(UnrecordedSearch, "on_unrecorded_reservation", lambda self: None)
 
 
 def needs_no_seal(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(scheduler, "why_in_doubt", lambda h: why_in_doubt(replace(h, seal=h.found)))
+    patch.setattr(
+        scheduler, "why_records_unproven", lambda h: why_records_unproven(replace(h, seal=h.found))
+    )
 
 
 STORIES: dict[str, tuple[Story, Bug]] = {

@@ -98,7 +98,7 @@ def test_maintenance_of_an_instance_that_is_down_is_accepted_in_the_step_that_la
     monkeypatch.setattr(
         Scheduler, "_batch", lambda it: [] if 40.2 < it._clock.now < 55.0 else batch(it)
     )
-    monkeypatch.setattr(Echo, "proves", lambda *_: True)
+    monkeypatch.setattr(Echo, "has_valid_echo", lambda *_: True)
     outcome = run(
         3, parsed("40:task_crash:0,40:schedule:6972"), 20.0, "serial with a check", is_brief=True
     )

@@ -28,7 +28,7 @@ class Stuck(Scheduler):
             self._stream._last = ENDS
         super()._cycle()
         tasks = (task for pod in self.ledger.pods.values() for task in pod.tasks)
-        causes = {task.id: task.stopping for task in tasks if task.stopping}
+        causes = {task.id: task.stop_cause for task in tasks if task.stop_cause}
         causes |= {each.id: each.reason for each in self.ledger.retired.values()}
         for id_, cause in causes.items():
             if cause.code in ON_PURPOSE:
@@ -53,5 +53,5 @@ def test_it_holds_unless_silence_counts_as_proof(monkeypatch, service, fault, go
     monkeypatch.setattr(World, "scheduler_type", Stuck)
     assert play() == []
     assert bool(Stuck.acted) == goes_on
-    monkeypatch.setattr(Echo, "proves", lambda *_: True)
+    monkeypatch.setattr(Echo, "has_valid_echo", lambda *_: True)
     assert "ECHO" in play()

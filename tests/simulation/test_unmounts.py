@@ -6,7 +6,7 @@ import pytest
 
 from holdfast.api.routes.pod_bodies import explained
 from holdfast.core import events as ev
-from holdfast.core.orders import Verb
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.core.records import encode
 from holdfast.mesos.messages import TaskState, TaskStatus
 from tests.simulation.test_external_volumes import (
@@ -31,7 +31,7 @@ def slow(pod=DB):
 def unmounting(pod=DB):
     """Return a cluster in which db-0 is replaced, and its task has just ended."""
     cluster = slow(pod)
-    assert cluster.answer(Verb.POD_REPLACE, empty=("db-0",))[0] == 200
+    assert cluster.answer(CommandVerb.POD_REPLACE, empty=("db-0",))[0] == 200
     cluster.run(20.0)
     assert not cluster.tasks()
     return cluster
@@ -68,7 +68,7 @@ def test_a_pod_that_takes_the_volume_over_waits_too():
 
 def test_a_fenced_volume_does_not_wait():
     cluster = slow(replace(DB, external_volumes=(FENCED,)))
-    cluster.answer(Verb.POD_REPLACE)
+    cluster.answer(CommandVerb.POD_REPLACE)
     cluster.until(lambda: cluster.launches() == 2, seconds=20)
 
 
@@ -80,7 +80,7 @@ def test_the_operator_is_asked_if_the_agent_is_cut_off_meanwhile(way_out):
     cluster.waits()
     assert "may still be mounted" in explained(cluster.view, "db-0")
     if way_out == "confirmed":
-        cluster.answer(Verb.POD_REPLACE, stopped=("db-0",))
+        cluster.answer(CommandVerb.POD_REPLACE, stopped=("db-0",))
     elif way_out == "marked as gone":
         cluster.world.master.mark_gone(cluster.old)
     else:
@@ -111,7 +111,7 @@ def test_a_container_that_was_not_destroyed_only_holds_up_a_move():
     cluster.until(lambda: cluster.launches() == 2 and "db-0-node" in cluster.tasks(), seconds=60)
     assert cluster.agent_of("db-0-node") is cluster.old
     cluster.run(30.0)
-    assert cluster.answer(Verb.POD_REPLACE)[0] == 200
+    assert cluster.answer(CommandVerb.POD_REPLACE)[0] == 200
     cluster.waits(launches=2)
     cluster.goes_on()
 
@@ -119,7 +119,9 @@ def test_a_container_that_was_not_destroyed_only_holds_up_a_move():
 def test_a_task_that_ended_under_an_earlier_release_is_not_waited_for(monkeypatch):
     to_json = encode._task_to_json
     with monkeypatch.context() as patch:
-        patch.setattr(encode, "_task_to_json", lambda task: to_json(replace(task, mount=None)))
+        patch.setattr(
+            encode, "_task_to_json", lambda task: to_json(replace(task, mount_state=None))
+        )
         cluster = unmounting()
         cluster.old.remove()
         cluster.world.newest.die()
@@ -128,7 +130,7 @@ def test_a_task_that_ended_under_an_earlier_release_is_not_waited_for(monkeypatc
 
 def test_a_container_that_its_agent_has_forgotten_holds_up_a_later_replacement():
     cluster = slow()
-    assert cluster.answer(Verb.POD_RESTART, force=True)[0] == 200
+    assert cluster.answer(CommandVerb.POD_RESTART, force=True)[0] == 200
     cluster.run(20.0)
     assert not cluster.tasks()
     cluster.old.stop_process()
@@ -136,6 +138,6 @@ def test_a_container_that_its_agent_has_forgotten_holds_up_a_later_replacement()
     cluster.old.start_process()
     cluster.until(lambda: cluster.launches() == 2 and "db-0-node" in cluster.tasks(), seconds=200)
     cluster.run(30.0)
-    assert cluster.answer(Verb.POD_REPLACE)[0] == 200
+    assert cluster.answer(CommandVerb.POD_REPLACE)[0] == 200
     cluster.waits(launches=2)
     cluster.goes_on()

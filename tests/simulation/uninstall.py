@@ -3,9 +3,9 @@
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from holdfast.core import orders as od
-from holdfast.core.records.plan import Status
-from holdfast.core.uninstall import UNRESERVE
+from holdfast.core import operator_commands as od
+from holdfast.core.records.plan import PlanStatus
+from holdfast.core.uninstall import UNRESERVE_PHASE_PREFIX
 from tests.simulation import resources
 
 if TYPE_CHECKING:
@@ -29,7 +29,9 @@ def settle_uninstall(world: "World") -> None:
         if world.clock.now > helped:
             helped = world.clock.now + 300.0
             if world.newest.alive and world.newest.view.uninstalling is None:
-                world.order(od.Verb.UNINSTALL, world.spec.name)  # it was refused, as during a drill
+                world.order(
+                    od.CommandVerb.UNINSTALL, world.spec.name
+                )  # it was refused, as during a drill
             forget_the_lost(world)
         world.clock.run_until(world.clock.now + 5.0)
     if world.judge.violations:
@@ -54,7 +56,7 @@ def is_done(world: "World") -> bool:
     record = world.newest.view.uninstalling
     if not world.newest.alive or record is None or not record.done:
         return False
-    return plan.status is Status.COMPLETE
+    return plan.status is PlanStatus.COMPLETE
 
 
 def _open_steps(world: "World") -> list[str]:
@@ -62,7 +64,7 @@ def _open_steps(world: "World") -> list[str]:
         f"{step.name}: {step.message}"
         for plan in world.newest.view.plans
         for step in plan.steps()
-        if step.status is not Status.COMPLETE
+        if step.status is not PlanStatus.COMPLETE
     ]
 
 
@@ -75,7 +77,7 @@ def forget_the_lost(world: "World") -> None:
         if left.reservation.agent_id not in here
     }
     for host in sorted(hosts):
-        world.order(od.Verb.PLAN_FORCE_COMPLETE, "deploy", f"{UNRESERVE}{host}")
+        world.order(od.CommandVerb.PLAN_FORCE_COMPLETE, "deploy", f"{UNRESERVE_PHASE_PREFIX}{host}")
 
 
 def _left(world: "World") -> Iterator[str]:

@@ -12,20 +12,20 @@ import structlog
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.errors import Outcome
+from holdfast.core import operator_commands as od
+from holdfast.core.errors import CommandOutcome
 from holdfast.core.offers.revive import SWEEP_PERIOD
 from holdfast.core.plans.derive import custom_specs
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.ledger import TARGET_PATH
-from holdfast.core.records.moves import BEFORE_SWITCH, MovePhase
-from holdfast.core.records.plan import Plan, Status
+from holdfast.core.records.moves import PHASES_BEFORE_SWITCH, MovePhase
+from holdfast.core.records.plan import Plan, PlanStatus
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.reservations import Reservation
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.recovery.proposal import REPLACE_POD
-from holdfast.core.volumes.named import in_use
+from holdfast.core.volumes.named import resizable_volumes
 from holdfast.service.encode import config_id
 from holdfast.service.hosted import Hosted
 from holdfast.service.instance_names import type_of
@@ -300,7 +300,7 @@ class World:
 
     def _look_for_promises(self) -> None:
         if not self.uninstalling:
-            for text in self._promises.broken(self.newest.ledger.orders):
+            for text in self._promises.broken(self.newest.ledger.plan_overrides):
                 self.judge.violate("I9", text)
 
     def _exited(self, scheduler: Scheduler, reason: str) -> None:
@@ -368,11 +368,11 @@ class World:
 
     def start_plan(self, name: str) -> None:
         """The judge of plans tells one run from the next by a parameter."""
-        self.order(od.Verb.PLAN_START, name, parameters={"RUN": self.next_run()})
+        self.order(od.CommandVerb.PLAN_START, name, parameters={"RUN": self.next_run()})
 
     def order(
         self,
-        verb: od.Verb,
+        verb: od.CommandVerb,
         target: str,
         phase: str | None = None,
         step: str | None = None,
@@ -388,44 +388,48 @@ class World:
         command = command_for(verb, target, *parts, id=id_, service=self.spec.name, **fields)
         config = self.newest.ledger.target_id
         pod, together = target, ""
-        if verb is od.Verb.VOLUMES_RESTORE:
+        if verb is od.CommandVerb.VOLUMES_RESTORE:
             pod, together = self._owner(target, command.force)
         self.judge.losses.ordered(verb, pod, fields.get("empty", ()))
         self.judge.writers.ordered((*fields.get("stopped", ()), *fields.get("empty", ())))
         match verb:
-            case od.Verb.POD_PAUSE:
+            case od.CommandVerb.POD_PAUSE:
                 self.judge.plans.to_pause.add(pod)
-            case od.Verb.POD_REPLACE | od.Verb.POD_RESTART | od.Verb.VOLUMES_RESTORE:
-                if verb is not od.Verb.POD_RESTART:
+            case (
+                od.CommandVerb.POD_REPLACE
+                | od.CommandVerb.POD_RESTART
+                | od.CommandVerb.VOLUMES_RESTORE
+            ):
+                if verb is not od.CommandVerb.POD_RESTART:
                     self.judge.replaced[pod] = self.clock.now
                     self.judge.recovery.ordered.add(pod)
                 if command.force:
                     self.judge.plans.overruled.add(pod)
                 self._get_other_data(together)
-            case od.Verb.POD_RESTORE:
+            case od.CommandVerb.POD_RESTORE:
                 self._get_other_data(command.all, command.instance)
-            case od.Verb.RECOVER:  # it is about what has failed, and asks nobody
+            case od.CommandVerb.RECOVER:  # it is about what has failed, and asks nobody
                 self.judge.plans.overruled.update(_replaced_by(command.seen))
                 self.judge.recovery.ordered.update(_replaced_by(command.seen))
-            case od.Verb.VOLUMES_DESTROY:
+            case od.CommandVerb.VOLUMES_DESTROY:
                 self.judge.ordered.add(target)
                 self._destructions[target] += 1
                 if command.owner == NEIGHBOUR:
                     self.judge.owner_named.add(target)
-            case od.Verb.PLAN_FORCE_COMPLETE if target == "deploy":
+            case od.CommandVerb.PLAN_FORCE_COMPLETE if target == "deploy":
                 self.judge.plans.forced.add(config)
-            case od.Verb.PLAN_RESTART if target == "deploy":
+            case od.CommandVerb.PLAN_RESTART if target == "deploy":
                 self.judge.replacements.begun_anew = True
                 for each in self.newest.view.plans[0].steps():
                     if each.name == step:
                         self.judge.one_offs.named(each.pod, each.tasks)
-            case od.Verb.PLAN_CONTINUE if target == "deploy" and phase is not None:
+            case od.CommandVerb.PLAN_CONTINUE if target == "deploy" and phase is not None:
                 released = self.judge.plans.released
                 released[config, phase] = released.get((config, phase), 0) + 1
         answer = self.newest.order(command)
-        if verb is od.Verb.VOLUMES_RESTORE:
+        if verb is od.CommandVerb.VOLUMES_RESTORE:
             answer.add_done_callback(lambda told: self._given_back(pod, target, told))
-        elif verb is od.Verb.VOLUMES_DESTROY:
+        elif verb is od.CommandVerb.VOLUMES_DESTROY:
             answer.add_done_callback(lambda told: self._withdraw_if_refused(target, told.result()))
         self._promises.given(command, answer)
         for part in self.parts:
@@ -445,7 +449,7 @@ class World:
         for left in self.newest.view.retired.values():
             if any(each.id == volume for each in left.reservation.volumes):
                 together = left.group is not None and not alone
-                return left.pod, left.former.type if together else ""
+                return left.pod, left.former_record.type if together else ""
         known = self.newest.view.replicas.volumes.get(volume)
         if known and known.group is not None and not alone:
             return known.pod, known.pod.rpartition("-")[0]
@@ -453,7 +457,7 @@ class World:
 
     def _withdraw_if_refused(self, volume: str, reply: ef.Reply) -> None:
         """An order that was refused does not allow a later destruction of the volume."""
-        if reply.outcome is Outcome.CONFLICT and "Nothing was changed" in str(reply.body):
+        if reply.outcome is CommandOutcome.CONFLICT and "Nothing was changed" in str(reply.body):
             self._destructions[volume] -= 1
             if not self._destructions[volume]:
                 self.judge.ordered.discard(volume)
@@ -464,7 +468,7 @@ class World:
             return
         left = self.newest.ledger.retired.values()  # again, if it was to be replaced right then
         again = any(each.id == volume for one in left for each in one.reservation.volumes)
-        if told.result().outcome is Outcome.DONE and not again:
+        if told.result().outcome is CommandOutcome.DONE and not again:
             self.judge.losses.given_back[pod] = volume
 
     def update(self, pick: int) -> None:
@@ -527,7 +531,7 @@ class World:
             self.uninstalled_at = self.clock.now
         self.judge.uninstalling = self.uninstalling = True
         if by_order:
-            self.order(od.Verb.UNINSTALL, self.spec.name)
+            self.order(od.CommandVerb.UNINSTALL, self.spec.name)
         else:
             self.log("operator: SDK_UNINSTALL from now on")
             self.newest.die()
@@ -580,7 +584,9 @@ class World:
         """Return whether a server of the instance crashes with the version or data that it has."""
         view = self.newest.view
         for task in pod.tasks:
-            specs = (each for each in view.launched_as(pod, task).tasks if each.name == task.name)
+            specs = (
+                each for each in view.spec_at_launch(pod, task).tasks if each.name == task.name
+            )
             for spec in (each for each in specs if each.goal is Goal.RUNNING):
                 worn = self.worn.get((pod.name, f"{pod.name}-{task.name}"))
                 if CRASHES_AFTER in spec.env or worn == spec.env.get(VERSION, ""):
@@ -593,7 +599,11 @@ class World:
     def damage_data(self, pick: int) -> None:
         """A file on a volume is damaged, so that the server crashes whenever it starts on it."""
         pods = [pod for _, pod in sorted(self.newest.view.pods.items()) if pod.local_volumes]
-        pods = [pod for pod in pods if pod.deployed and not pod.replaced and not pod.adoption]
+        pods = [
+            pod
+            for pod in pods
+            if pod.deployed_config_id and not pod.predecessor and not pod.adoption
+        ]
         if pods and self.newest.alive:
             pod = pods[pick % len(pods)]
             self.log(f"the data on {pod.local_volumes[0].id} of {pod.name} is damaged")
@@ -661,7 +671,7 @@ class World:
 
     def _look_at_the_end(self) -> None:
         """Whatever must be so once all is whole, silent, and started anew."""
-        for text in (*self._promises.broken(self.newest.ledger.orders), *self._missing()):
+        for text in (*self._promises.broken(self.newest.ledger.plan_overrides), *self._missing()):
             self.judge.violate("I9", f"after a restart of the scheduler: {text}")
         self.try_rebuild()
         for part in self.parts:
@@ -679,17 +689,19 @@ class World:
         if left is None or not self.gives_back:
             return
         volume = left.reservation.volumes[0].id
-        answer = self.order(od.Verb.VOLUMES_RESTORE, volume, force=True)
+        answer = self.order(od.CommandVerb.VOLUMES_RESTORE, volume, force=True)
         assert answer is not None
         self.clock.run_until(self.clock.now + 30.0, done=answer.done)
         told = answer.result() if answer.done() else None
-        if told is None or told.outcome is not Outcome.DONE:
+        if told is None or told.outcome is not CommandOutcome.DONE:
             why = str(told.body["message"]) if told else "no answer"
             if not any(reason in why for reason in GOOD_REASONS):
                 self.judge.violate("I15", f"{volume} is not given back to {left.pod}: {why}")
             return
         if any(plan.name == "deploy" and plan.interrupted for plan in self.newest.view.plans):
-            self.order(od.Verb.PLAN_CONTINUE, "deploy")  # it had nothing left to do until now
+            self.order(
+                od.CommandVerb.PLAN_CONTINUE, "deploy"
+            )  # it had nothing left to do until now
         deadline = self.clock.now + 600.0
         while not self._whole() and self.clock.now < deadline:
             self.clock.run_until(self.clock.now + 5.0)
@@ -707,7 +719,7 @@ class World:
             bool(volumes)
             and not has_code(left.reason, CauseCode.HALF_COPY)
             and left.pod in self.pod_names()
-            and not volumes & self.newest.view.intents.keys()
+            and not volumes & self.newest.view.destroy_intents.keys()
             and any(agent.reachable and volumes <= agent.volumes.keys() for agent in self.agents)
         )
 
@@ -748,21 +760,23 @@ class World:
         view = self.newest.view
         if any(plan.errors and not has_runs(plan.name) for plan in view.plans):
             self.update_to(self.target, leads=False)  # it was changed before the refused one came
-        moving = {move.source_host for move in view.moves.values() if move.phase in BEFORE_SWITCH}
+        moving = {
+            move.source_host for move in view.moves.values() if move.phase in PHASES_BEFORE_SWITCH
+        }
         is_late = self.clock.now > self.healed_at + EMPTYING_SECONDS
         emptied = (host for host in view.evacuations if host not in moving or is_late)
-        for host in dict.fromkeys((*view.upkeep.cordons, *emptied)):
-            self.order(od.Verb.MAINTENANCE_END, host)
+        for host in dict.fromkeys((*view.maintenance.cordons, *emptied)):
+            self.order(od.CommandVerb.MAINTENANCE_END, host)
         for name, move in view.moves.items():
             held = view.pods[name].reservation if name in view.pods else None
             if move.phase is MovePhase.FAILED and (not held or held.resource_id != move.source):
-                self.order(od.Verb.POD_MOVE_CANCEL, name)  # the instance was replaced since
+                self.order(od.CommandVerb.POD_MOVE_CANCEL, name)  # the instance was replaced since
         self._let_volumes_be()
         for plan in view.plans:
-            orders = view.orders.get(plan.name)
+            orders = view.plan_overrides.get(plan.name)
             if orders and plan.name not in self.own_plans() and orders.about == view.target_id:
                 for forced, step in sorted(orders.forced):
-                    self.order(od.Verb.PLAN_RESTART, plan.name, forced, step)
+                    self.order(od.CommandVerb.PLAN_RESTART, plan.name, forced, step)
 
     def use(self, volumes: Mapping[str, VolumeUse]) -> None:
         """The volumes are so full from now on, and the scheduler hears it at once."""
@@ -778,12 +792,14 @@ class World:
         if self.reports.use:
             self.use(dict.fromkeys(self.reports.use, VolumeUse(0.0, 9000.0, 5000.0)))
         for name in self.pod_names() if ledger.sizes else ():
-            has = [volume for _, volume in in_use(ledger, name) if not volume.grows_in_use]
+            has = [
+                volume for _, volume in resizable_volumes(ledger, name) if not volume.grows_in_use
+            ]
             for wanted in self.target.pod(type_of(name)).volumes:
                 held = next((v for v in has if v.path == wanted.path), None)
                 size = held.size_mb if held else wanted.size_mb
-                if ledger.ordered_size(name, wanted.path) > size:
-                    self.order(od.Verb.VOLUMES_GROW, name, size=int(size), path=wanted.path)
+                if ledger.requested_size(name, wanted.path) > size:
+                    self.order(od.CommandVerb.VOLUMES_GROW, name, size=int(size), path=wanted.path)
 
     def holds(self, agent: Agent, held: Reservation) -> bool:
         """Return whether that machine has the reservation, under whatever id."""
@@ -811,7 +827,9 @@ class World:
         said = {"name": backup.name, "count": pod.count, "for_all": bool(backup.member)}
         run = [saved(f"{number:07x}{n}"[-8:], f"{pod.type}-{n}", **said) for n in range(pod.count)]
         together = pod.type if pod.min_serving_copies is not None else ""
-        self.order(od.Verb.POD_RESTORE, run[index].id, found=listed(*run), force=True, all=together)
+        self.order(
+            od.CommandVerb.POD_RESTORE, run[index].id, found=listed(*run), force=True, all=together
+        )
 
     # -- what is there ------------------------------------------------------------------------
 
@@ -826,13 +844,13 @@ class World:
         missing = [
             f"{plan.name} is {plan.status}"
             for plan in self.newest.view.plans
-            if plan.status is not Status.COMPLETE and not self._rests(plan)
+            if plan.status is not PlanStatus.COMPLETE and not self._rests(plan)
         ]
         view = self.newest.view
         missing += [f"`{order}` has no answer" for order in self._promises.unanswered()]
         missing += self.on_call.lasting_faults()
         missing += [f"{pod} is paused" for pod in view.paused]
-        missing += [f"{host} is closed" for host in view.upkeep.cordons]
+        missing += [f"{host} is closed" for host in view.maintenance.cordons]
         missing += [f"{host} is being emptied" for host in view.evacuations]
         missing += [
             f"the move of {name} is {move.phase}: {view.move_waits.get(name)}"
@@ -840,7 +858,7 @@ class World:
             if move.phase not in (MovePhase.DONE, MovePhase.CANCELLED) or move.witnesses is not None
         ]
         missing += [text for part in self.parts for text in part.missing()]
-        orders = view.orders.get("deploy")
+        orders = view.plan_overrides.get("deploy")
         if orders is not None and orders.about == view.target_id and orders.forced:
             missing.append(f"{sorted(orders.forced)} only count as complete")
         names = self.pod_names()
@@ -879,7 +897,9 @@ class World:
 
         A run of a backup that has failed is over, too. `Backups` judges the runs of a schedule.
         """
-        failed = has_runs(plan.name) and (plan.status is Status.ERROR or self.backups is not None)
+        failed = has_runs(plan.name) and (
+            plan.status is PlanStatus.ERROR or self.backups is not None
+        )
         return failed or (plan.name in self.own_plans() and plan.interrupted)
 
     def _running(self) -> set[str]:

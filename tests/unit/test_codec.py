@@ -3,8 +3,8 @@
 import pytest
 from immutables import Map
 
-from holdfast.core.records.framework_ids import FRAMEWORK_IDS
-from holdfast.core.records.overrides import OVERRIDES, Canary, PlanOverrides
+from holdfast.core.records.framework_ids import FRAMEWORK_IDS_CODEC
+from holdfast.core.records.overrides import OVERRIDES_CODEC, Canary, PlanOverrides
 from holdfast.service.hosted import HOSTED, Hosted
 
 PLAN = PlanOverrides("deploy", canaries={"node": Canary(("node-0",), released=1)})
@@ -12,17 +12,17 @@ PLAN = PlanOverrides("deploy", canaries={"node": Canary(("node-0",), released=1)
 
 def test_a_missing_key_is_not_taken_for_the_default():
     with pytest.raises(ValueError, match=r"^id: Field required$"):
-        FRAMEWORK_IDS.from_json({"former": []})
-    record = OVERRIDES.to_json(PLAN)
+        FRAMEWORK_IDS_CODEC.from_json({"former": []})
+    record = OVERRIDES_CODEC.to_json(PLAN)
     del record["canaries"]["node"]["released"]
     with pytest.raises(ValueError, match=r"^canaries\.node\.released: Field required$"):
-        OVERRIDES.from_json(record)
+        OVERRIDES_CODEC.from_json(record)
 
 
 def test_a_key_that_an_earlier_release_did_not_write_may_be_missing():
-    record = OVERRIDES.to_json(PLAN)
+    record = OVERRIDES_CODEC.to_json(PLAN)
     del record["started"]
-    assert OVERRIDES.from_json(record) == PLAN
+    assert OVERRIDES_CODEC.from_json(record) == PLAN
 
 
 def test_an_error_names_the_key_without_its_value():
@@ -35,7 +35,7 @@ def test_an_error_names_the_key_without_its_value():
 def test_sets_are_stored_sorted():
     steps = [[phase, step] for phase in "abc" for step in "xyz"]
     plan = PlanOverrides("deploy", phases=frozenset("hgfedcba"), done=frozenset(map(tuple, steps)))
-    record = OVERRIDES.to_json(plan)
+    record = OVERRIDES_CODEC.to_json(plan)
     assert (record["phases"], record["done"]) == (list("abcdefgh"), steps)
 
 

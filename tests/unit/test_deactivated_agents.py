@@ -50,7 +50,7 @@ def test_the_reservations_of_an_agent_are_posted_once_when_it_joins(monkeypatch)
 
     monkeypatch.setattr(machines, "ask_operator", answer)
     ask = partial(machines.ask_agents, Access(), "http://master")
-    watch = AgentWatch(ask, lambda event: posted.append(event.reserved), lambda: 0.0)
+    watch = AgentWatch(ask, lambda event: posted.append(event.agents_by_resource_id), lambda: 0.0)
     watch.poll()
     agents["clone"] = [reserved]
     watch.poll()

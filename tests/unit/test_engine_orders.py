@@ -8,8 +8,8 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.errors import Outcome
+from holdfast.core import operator_commands as od
+from holdfast.core.errors import CommandOutcome
 from holdfast.core.framework.view import FrameworkView
 from holdfast.engine.loop import Engine
 from holdfast.state.memory import MemoryStore
@@ -38,7 +38,7 @@ class Slow:
         return [
             effect
             for command in asked
-            for effect in (ef.Write("pods/a-0", {}), ef.Reply(command.id, Outcome.DONE, {}))
+            for effect in (ef.Write("pods/a-0", {}), ef.Reply(command.id, CommandOutcome.DONE, {}))
         ]
 
     def view(self, now: float) -> FrameworkView:
@@ -63,7 +63,7 @@ def test_an_order_is_answered_when_its_core_has_an_answer() -> None:
     running.cycle(running._batch() or [])
     assert not answer.done()
     running.cycle([ev.DisruptionAnswered("q", "a", True)])
-    assert answer.result(0) == ef.Reply("order", Outcome.DONE, {})
+    assert answer.result(0) == ef.Reply("order", CommandOutcome.DONE, {})
 
 
 def test_an_order_that_waits_was_not_carried_out_when_the_engine_stops() -> None:

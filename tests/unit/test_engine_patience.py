@@ -33,7 +33,7 @@ class Insists:
 
     def view(self, now: float) -> Any:
         class Empty:
-            definitions = 1
+            definitions_token = 1
             hosted: Mapping[str, Any] = {}
             services: Mapping[str, Any] = {}
 

@@ -13,7 +13,7 @@ import pytest
 from holdfast.api.routes.metrics import CONDITION
 from holdfast.api.routes.pod_bodies import PodState
 from holdfast.api.routes.volume_bodies import VolumeState
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from holdfast.daemon.main import main as scheduler
 from holdfast_cli.main import main
 from holdfast_cli.root import split_off
@@ -127,7 +127,9 @@ def test_shown_output_may_differ_only_in_figures_and_spacing() -> None:
 
 def test_each_code_has_one_section_with_its_severity() -> None:
     own = [rule["alert"] for rule in alerts() if CONDITION not in rule["expr"]]
-    begins = {code.value: code.severity.name.title() for code in Code} | dict.fromkeys(own, "Alert")
+    begins = {code.value: code.severity.name.title() for code in ConditionCode} | dict.fromkeys(
+        own, "Alert"
+    )
     assert sorted(name for name, _ in SECTIONS) == sorted(begins)
     for name, text in SECTIONS:
         assert re.findall(r"(?m)^- \*\*(.+?):\*\*", text) == [begins[name], "Data", "Fix"], name

@@ -15,10 +15,10 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from holdfast.api.routes.metrics import Metrics
 from holdfast.core.conditions.codes import INFO, Severity
-from holdfast.core.conditions.summary import Verdict
+from holdfast.core.conditions.summary import ServiceHealth
 from holdfast.core.conditions.vitals import Vitals
-from holdfast.core.outbox import tally
-from holdfast.core.recovery.decision import Choice
+from holdfast.core.outbox import counter_increments
+from holdfast.core.recovery.decision import RecoveryChoice
 from holdfast.core.roles.status import RoleStatus
 from holdfast.core.shortage import Signer
 from holdfast.mesos.messages import TaskState
@@ -46,10 +46,10 @@ def told() -> set[str]:
         configs={"config-1": service},
         counters=dict.fromkeys(counted, 1),
         signer=Signer("id", 1.0),
-        roles={"primary": RoleStatus("etcd-0")},
+        endpoint_roles={"primary": RoleStatus("etcd-0")},
     )
     metrics = Metrics(
-        lambda: [view], lambda: Vitals(api_certificate_ends=1.0, notifications={"chat": 1})
+        lambda: [view], lambda: Vitals(api_certificate_ends=1.0, pending_notifications={"chat": 1})
     )
     families = text_string_to_metric_families(metrics.text().decode())
     return {sample.name for family in families for sample in family.samples}
@@ -77,15 +77,17 @@ def test_every_metric_they_use_exists() -> None:
 def test_counters_of_the_dashboard_are_counted_under_these_names() -> None:
     from holdfast.core.effects import Accept, Decline
 
-    names = dict(tally([Accept((), ({"type": "LAUNCH"},), 0.0), Decline(("a",), 3600.0)]))
+    names = dict(
+        counter_increments([Accept((), ({"type": "LAUNCH"},), 0.0), Decline(("a",), 3600.0)])
+    )
     assert names.keys() == {"operation.launch", "launches", "declines.long", "declines"}
 
 
 def test_states_levels_and_verdicts_they_name_exist() -> None:
     text = ALERTS.read_text() + DASHBOARD.read_text()
     named = set(re.findall(r'state=\\?"([^"\\]+)', text))
-    assert named == {Choice.ASK.value}
-    assert re.findall(r'verdict=\\"(\w+)', text) == list(Verdict)
+    assert named == {RecoveryChoice.ASK.value}
+    assert re.findall(r'verdict=\\"(\w+)', text) == list(ServiceHealth)
     levels = {level for each in re.findall(r'level=~"([^"]+)', text) for level in each.split("|")}
     assert levels == {str(each) for each in Severity if each > INFO}
 

@@ -7,7 +7,7 @@ import pytest
 import structlog
 
 from holdfast.api.answers import as_json
-from holdfast.engine.event_log import EventLog, Kind
+from holdfast.engine.event_log import EventLog, EventLogKind
 from holdfast.logs import log_to_stderr
 from holdfast.mesos.parse import parse_operation_status, parse_task_status
 from holdfast.printable import MOST, printable
@@ -46,8 +46,8 @@ def test_what_is_wrong_with_a_definition_is_escaped() -> None:
 
 def test_events_are_escaped() -> None:
     log = EventLog()
-    log.append(Kind.REFUSED, 1.0, EVIL, by=EVIL, what=EVIL)
-    (event,) = log.after(0, [Kind.REFUSED])
+    log.append(EventLogKind.REFUSED, 1.0, EVIL, by=EVIL, what=EVIL)
+    (event,) = log.after(0, [EventLogKind.REFUSED])
     assert (event.text, event.by, event.what) == (SAFE, SAFE, SAFE)
 
 

@@ -13,7 +13,7 @@ from holdfast.api.routes.volume_list import volumes_body
 from holdfast.backup.records import records_of_copy
 from holdfast.core import effects as ef
 from holdfast.core.launch.secrets import AUTHORITY_PATH
-from holdfast.core.orders import Verb
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.core.records.causes import CauseCode
 from holdfast.secrets.own import OwnAuthority
 from holdfast.state.format import OldestReader, check_features
@@ -146,7 +146,9 @@ def assert_nothing_is_touched(capture, scheduler):
     assert {kill.task_id for kill in scheduler.of(ef.Kill)} == {task_id(capture, "slow-0")}
     assert scheduler.of(ef.Teardown | ef.Wipe) == []
     assert scheduler.of(ef.Decline), "the offers have not reached the core"
-    assert not any(view.quarantined or view.refused for view in scheduler.services.values())
+    assert not any(
+        view.quarantined or view.definition_errors for view in scheduler.services.values()
+    )
 
 
 def assert_causes_and_orders_are_kept(capture, scheduler):
@@ -155,9 +157,9 @@ def assert_causes_and_orders_are_kept(capture, scheduler):
     if capture.about["format"] >= FIRST_WITH_BACKUPS:
         retired["node-0"] = CauseCode.FROM_BACKUP
     causes = {
-        "restart": {view.pods[name].restart.code for name in ("ring-0", "ring-1")},
-        "closed": view.pods["closed-0"].tasks[0].stopping.code,
-        "slow": view.pods["slow-0"].tasks[0].stopping.code,
+        "restart": {view.pods[name].pending_restart.code for name in ("ring-0", "ring-1")},
+        "closed": view.pods["closed-0"].tasks[0].stop_cause.code,
+        "slow": view.pods["slow-0"].tasks[0].stop_cause.code,
         "retired": {each.pod: each.reason.code for each in view.retired.values()},
     }
     assert causes == {
@@ -167,11 +169,11 @@ def assert_causes_and_orders_are_kept(capture, scheduler):
         "retired": retired,
     }
     assert view.paused == {"paused-0": {"server"}}
-    assert view.files == {"NOTE": "kept by the scheduler"}
-    assert view.orders["report"].parameters == {"TOPIC": "volumes"}
+    assert view.stored_files == {"NOTE": "kept by the scheduler"}
+    assert view.plan_overrides["report"].parameters == {"TOPIC": "volumes"}
     configs = [view.pods[name].tasks[0].config_id for name in ("web-0", "web-1")]
-    assert configs == [view.target_id, view.deployed]
-    assert view.target_id != view.deployed
+    assert configs == [view.target_id, view.deployed_config_id]
+    assert view.target_id != view.deployed_config_id
 
 
 @each_capture
@@ -191,14 +193,14 @@ def test_all_is_as_the_release_showed_also_after_hours_and_after_the_next_start(
 def test_a_maintenance_ends_on_the_same_volume_and_the_update_goes_on_with_its_canary(capture):
     scheduler = Reopened(capture, upgraded(capture))
     closed = answers(capture)["instances"]["closed-0"]
-    scheduler.command(main_service(capture), Verb.MAINTENANCE_END, closed["agent"])
+    scheduler.command(main_service(capture), CommandVerb.MAINTENANCE_END, closed["agent"])
     (operation,) = scheduler.of(ef.Accept)[0].operations
     (task,) = operation["launch"]["task_infos"]
     disks = (each.get("disk", {}) for each in task["executor"]["resources"] + task["resources"])
     volumes = [disk["persistence"]["id"] for disk in disks if "persistence" in disk]
     assert (task["name"], volumes) == ("closed-0-server", [closed["volumes"][0]["id"]])
 
-    scheduler.command(main_service(capture), Verb.PLAN_CONTINUE, "deploy", phase="web")
+    scheduler.command(main_service(capture), CommandVerb.PLAN_CONTINUE, "deploy", phase="web")
     killed = {kill.task_id for kill in scheduler.of(ef.Kill)}
     assert killed == {task_id(capture, "slow-0"), task_id(capture, "web-1")}
 
@@ -212,7 +214,7 @@ def test_the_copy_in_the_repository_opens_too(capture):
     assert_nothing_is_touched(capture, scheduler)
     assert_as_the_release_said(capture, scheduler)
     view = scheduler.services[main_service(capture)]
-    assert sorted(view.backups["backup-copy"].made) == ["node-0", "node-1", "node-2"]
+    assert sorted(view.backup_records["backup-copy"].made) == ["node-0", "node-1", "node-2"]
 
 
 @each_capture

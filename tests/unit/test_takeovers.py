@@ -53,7 +53,11 @@ def test_it_launches_kills_and_destroys_just_what_the_release_did(capture):
     replay = replayed(capture)
     assert deeds(replay.effects) == capture.json("successor")["deeds"]
     for view in replay.after:
-        assert [*view.quarantined, *view.refused, *view.link.unrecorded] == []
+        assert [
+            *view.quarantined,
+            *view.definition_errors,
+            *view.mesos_link.unrecorded_task_ids,
+        ] == []
     assert replay.records.get("leaders") == capture.records["leaders"]
 
 
@@ -71,7 +75,7 @@ def test_a_move_ends_on_its_target_and_keeps_the_source(capture):
 def test_the_tasks_that_copied_stay_given_up(capture):
     before, after = views(capture)
     assert (before.moves["db-0"].phase, after.moves["db-0"].phase) == ("switched", "done")
-    assert set(after.given_up) >= set(capture.records["sim:given-up"]["ids"])
+    assert set(after.given_up_ids) >= set(capture.records["sim:given-up"]["ids"])
 
 
 @of("conversion")
@@ -119,8 +123,8 @@ def test_a_running_backup_counts_when_it_ends(capture):
 @of("restore")
 def test_a_restore_ends_and_keeps_the_former_data(capture):
     before, after = views(capture)
-    assert before.pods["db-0"].source is not None
-    assert (after.pods["db-0"].source, last_task(capture)["name"]) == (None, "db-0-server")
+    assert before.pods["db-0"].restore_source is not None
+    assert (after.pods["db-0"].restore_source, last_task(capture)["name"]) == (None, "db-0-server")
     assert [each.pod for each in after.retired.values()] == ["db-0"]
 
 
@@ -129,25 +133,25 @@ def test_a_switchover_ends_and_the_update_goes_on(capture):
     before, after = views(capture)
     assert [each.state for each in (*before.switchovers, *after.switchovers)] == ["running", "done"]
     assert after.switchovers[0].id == before.switchovers[0].id
-    assert before.deployed != after.deployed == before.target_id
+    assert before.deployed_config_id != after.deployed_config_id == before.target_id
 
 
 @of("trigger")
 def test_a_scheduled_run_of_a_plan_is_completed(capture):
-    runs = (view.triggers["repair"].run for view in views(capture))
+    runs = (view.trigger_records["repair"].run for view in views(capture))
     assert [(run.number, run.state) for run in runs] == [(1, "open"), (1, "complete")]
 
 
 @of("drill")
 def test_a_drill_undoes_its_fault_and_passes(capture):
-    (before,), (after,) = (view.drills for view in views(capture))
+    (before,), (after,) = (view.drill_runs for view in views(capture))
     assert (before.phase, after.id, after.result) == ("fault", before.id, "passed")
 
 
 def relabelled(capture):
     """Return the labels that each volume gets, by its id."""
     asked = (each for each in replayed(capture).effects if isinstance(each, ef.AskOldScheduler))
-    calls = (call.get("reserve_resources", {}) for each in asked for call in each.deed.calls)
+    calls = (call.get("reserve_resources", {}) for each in asked for call in each.action.calls)
     resources = (parse_resource(each) for call in calls for each in call.get("resources", ()))
     return {each.persistence_id: each.labels for each in resources if each.persistence_id}
 
@@ -166,14 +170,14 @@ def test_instances_go_back_with_their_former_labels(capture):
     before, after = views(capture)
     former = (parse_resource(r) for pod in before.pods.values() for r in pod.adoption.resources)
     assert relabelled(capture) == {r.persistence_id: r.labels for r in former if r.persistence_id}
-    assert all(pod.is_old for pod in after.pods.values())
+    assert all(pod.is_run_by_old_scheduler for pod in after.pods.values())
 
 
 @of("rebuild")
 def test_rebuilt_instances_start_on_their_volumes_and_nothing_is_replaced_by_itself(capture):
     before, after = views(capture)
     assert list(map(volume_of, after.pods.values())) == list(map(volume_of, before.pods.values()))
-    assert after.orders["recovery"].rebuilt
+    assert after.plan_overrides["recovery"].rebuilt
 
 
 @of("image")
@@ -221,7 +225,7 @@ def test_the_stored_policy_and_the_pinned_image_hold_for_a_replacement(capture):
 def test_a_setting_of_the_operator_is_kept_and_rolled_out(capture):
     before, after = views(capture)
     assert (after.present_settings.values, after.present_settings.keep) == ({"MEMORY": "64"}, True)
-    assert before.deployed != after.deployed == before.target_id
+    assert before.deployed_config_id != after.deployed_config_id == before.target_id
 
 
 @of("download")
@@ -252,7 +256,7 @@ def test_a_command_from_the_operators_file_keeps_its_permission(capture):
 
 @of("destroy")
 def test_only_the_named_volume_is_destroyed(capture):
-    (named,) = views(capture)[0].intents
+    (named,) = views(capture)[0].destroy_intents
     assert deeds(replayed(capture).effects) == [f"destroy {named}"]
 
 
@@ -265,7 +269,10 @@ def test_an_uninstall_ends(capture):
 @of("replacement")
 def test_an_automatic_replacement_still_counts_for_the_limit(capture):
     ledger = replayed(capture).core._services["sim"].ledger
-    assert list(ledger.history.replacements) == capture.records["sim:recovery"]["replacements"]
+    assert (
+        list(ledger.replacement_history.replacements)
+        == capture.records["sim:recovery"]["replacements"]
+    )
 
 
 @of("many")
@@ -279,7 +286,7 @@ def test_a_service_keeps_its_turn_to_grow(capture):
 
 @of("incident")
 def test_a_waiting_notification_is_sent_and_its_incident_is_not_opened_again(capture):
-    sent, now = [], views(capture)[1].at
+    sent, now = [], views(capture)[1].taken_at
     routes = Routes((Route("tickets", Target.WEBHOOK, "http://tickets"),), after=20)
     notifier = Notifier(routes, capture.records, lambda: "new", sent.extend)
     for later in (now, now + 30, now + 60):

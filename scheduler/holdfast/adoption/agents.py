@@ -14,7 +14,7 @@ import requests
 
 from holdfast.adoption.errors import NoAnswer
 from holdfast.core.records.survey import OldAgent, OldTask
-from holdfast.core.records.task_records import DEAD
+from holdfast.core.records.task_records import DEAD_STATES
 from holdfast.http_session import ask
 from holdfast.mesos.access import Access
 from holdfast.mesos.agent_api import AgentApi
@@ -106,7 +106,7 @@ def _live_tasks(response: Json) -> Iterator[OldTask]:
     """Yield the tasks of a GET_TASKS response that have not ended."""
     for group in ("pending_tasks", "queued_tasks", "launched_tasks"):
         for task in response.get(group, ()):
-            if task["state"] not in DEAD:
+            if task["state"] not in DEAD_STATES:
                 yield _parse_task(task)
 
 

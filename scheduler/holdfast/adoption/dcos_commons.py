@@ -18,7 +18,7 @@ from kazoo.handlers.threading import KazooTimeoutError
 
 from holdfast.adoption.errors import NoAnswer
 from holdfast.adoption.protobuf import Message
-from holdfast.core.effects import Deed
+from holdfast.core.effects import OldSchedulerAction
 from holdfast.core.records.adoption import OldScheduler
 from holdfast.core.records.survey import OldInstance, OldService
 from holdfast.mesos.messages import RESOURCE_ID, Json
@@ -72,7 +72,7 @@ class DcosCommons:
         self._client.stop()
         self._client.close()
 
-    def act(self, action: Deed) -> None:
+    def act(self, action: OldSchedulerAction) -> None:
         """Set or remove the fence if the action says so, and then kill the tasks that it names."""
         framework_id = None
         with self._connected():

@@ -20,7 +20,7 @@ import requests
 from requests.auth import HTTPBasicAuth
 
 from holdfast.adoption.errors import NoAnswer
-from holdfast.core.effects import Deed
+from holdfast.core.effects import OldSchedulerAction
 from holdfast.core.records.adoption import OldScheduler
 from holdfast.core.records.survey import OldInstance, OldService
 from holdfast.http_session import Login, Origin, ask, open_session, origin_of
@@ -67,7 +67,7 @@ class Marathon:
         """Close the connections to Marathon."""
         self._session.close()
 
-    def act(self, action: Deed) -> None:
+    def act(self, action: OldSchedulerAction) -> None:
         """Kill the action's tasks for good, then scale the app if it says so. Raises NoAnswer."""
         for task_id in action.kill:
             query = "scale=true&force=true" if self._is_scaling_up() else "scale=true"

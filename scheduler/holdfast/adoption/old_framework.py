@@ -13,7 +13,7 @@ from contextlib import closing
 import requests
 
 from holdfast.adoption.errors import NoAnswer
-from holdfast.core.records.task_records import DEAD
+from holdfast.core.records.task_records import DEAD_STATES
 from holdfast.http_session import ask
 from holdfast.mesos import calls
 from holdfast.mesos.access import Access
@@ -81,7 +81,7 @@ def _kill_and_wait(
                     has_sent_kill = True
             if "update" in event:
                 status = parse_task_status(event["update"]["status"])
-                if status.state in DEAD:
+                if status.state in DEAD_STATES:
                     # The terminal update stays unacknowledged, so the old scheduler can get it.
                     still_running.discard(status.task_id)
                 elif status.task_id in still_running and status.uuid and status.agent_id:

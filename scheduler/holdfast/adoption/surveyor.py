@@ -22,8 +22,8 @@ from holdfast.adoption.dcos_commons import ROOT_PREFIX, DcosCommons
 from holdfast.adoption.errors import NoAnswer
 from holdfast.adoption.marathon import APP_PATH, Marathon
 from holdfast.adoption.old_framework import kill_as
-from holdfast.core.effects import AskOldScheduler, Deed
-from holdfast.core.events import Surveyed
+from holdfast.core.effects import AskOldScheduler, OldSchedulerAction
+from holdfast.core.events import OldSchedulerSurveyed
 from holdfast.core.records.survey import OldAgent, OldService, Survey
 from holdfast.engine.background import AT_ONCE, Asker
 from holdfast.mesos import agent_api
@@ -52,7 +52,7 @@ _REQUEST_ERRORS = (
 T = TypeVar("T")
 
 
-def why_no_source(url: str) -> str | None:
+def why_invalid_source(url: str) -> str | None:
     """Return why the URL cannot be that of an old service, or None. Only its form is checked."""
     if "@" in url:
         return "the URL of the old service must not contain a login, because it is stored and shown"
@@ -95,7 +95,7 @@ class Surveyor:
         """The URLs of `--marathon-url`, to which a credential may be sent."""
         self._has_credentials = access.principal is not None or access.account is not None
 
-    def first_look(self, source: str) -> Survey:
+    def initial_survey(self, source: str) -> Survey:
         """Survey the old service and all its agents before an adoption begins. Change nothing."""
         with closing(self._open(source)) as scheduler:
             service = _result_or_error(scheduler.read)
@@ -107,18 +107,18 @@ class Surveyor:
             agent_ids = [instance.agent_id for instance in service.instances.values()]
         return Survey(service, self._read_agents(agent_ids), master_version, self._has_credentials)
 
-    def answer(self, request: AskOldScheduler) -> Surveyed:
+    def answer(self, request: AskOldScheduler) -> OldSchedulerSurveyed:
         """Run the request's action, and then survey the agents that it names and the old service.
 
         The old service is read last, because its state is the core's evidence for the next action.
         """
         with closing(self._open(request.source)) as scheduler:
-            action_error = _result_or_error(partial(self._act, scheduler, request.deed))
+            action_error = _result_or_error(partial(self._act, scheduler, request.action))
             time.sleep(PAUSE_SECONDS)
             agents = self._read_agents(request.agents)
             service: OldService | str = _result_or_error(scheduler.read)
         survey = Survey(service, agents, logs_in=self._has_credentials)
-        return Surveyed(request.id, request.service, survey, action_error or "")
+        return OldSchedulerSurveyed(request.id, request.service, survey, action_error or "")
 
     def _open(self, source: str) -> DcosCommons | Marathon:
         """Return the client for the old service at that URL. The caller closes it."""
@@ -131,13 +131,13 @@ class Surveyor:
 
         return DcosCommons(self._new_zookeeper_client(address.hosts), address.path, kill_tasks)
 
-    def _act(self, scheduler: DcosCommons | Marathon, action: Deed) -> None:
+    def _act(self, scheduler: DcosCommons | Marathon, action: OldSchedulerAction) -> None:
         """Send the action's calls to the master's operator API, then act on the old scheduler."""
         if action.calls:
             master_url = self._require_master()
             with self._access.session(master_url) as session:
                 send_calls(session, master_url, action.calls)
-        has_only_calls = action == Deed(calls=action.calls)
+        has_only_calls = action == OldSchedulerAction(calls=action.calls)
         if not has_only_calls:
             scheduler.act(action)
 
@@ -180,17 +180,17 @@ def _result_or_error(request: Callable[[], T]) -> T | str:
         return f"an answer has an unexpected form ({type(error).__name__}: {str(error)[:100]})"
 
 
-class OldSchedulerAsker(Asker[AskOldScheduler, Surveyed]):
+class OldSchedulerAsker(Asker[AskOldScheduler, OldSchedulerSurveyed]):
     """Runs the surveyor in background threads, and passes each response to the core with `post`."""
 
-    def __init__(self, surveyor: Surveyor, post: Callable[[Surveyed], None]) -> None:
+    def __init__(self, surveyor: Surveyor, post: Callable[[OldSchedulerSurveyed], None]) -> None:
         super().__init__(post, "adoption")
         self._surveyor = surveyor
 
-    def answer(self, question: AskOldScheduler) -> Surveyed:
+    def answer(self, question: AskOldScheduler) -> OldSchedulerSurveyed:
         return self._surveyor.answer(question)
 
-    def failed(self, question: AskOldScheduler, reason: str) -> Surveyed:
+    def failed(self, question: AskOldScheduler, reason: str) -> OldSchedulerSurveyed:
         """Return the response for a request that has raised an unexpected exception."""
         survey = Survey(reason, dict.fromkeys(question.agents, reason))
-        return Surveyed(question.id, question.service, survey)
+        return OldSchedulerSurveyed(question.id, question.service, survey)

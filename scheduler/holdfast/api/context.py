@@ -20,12 +20,12 @@ from holdfast.backup.listing import Lister
 from holdfast.backup.store import BackupStore
 from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.effects import Reply
-from holdfast.core.errors import Outcome
+from holdfast.core.errors import CommandOutcome
 from holdfast.core.events import Event
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.view import FrameworkView
-from holdfast.core.orders import Command, Order
-from holdfast.core.records.catalog import Found
+from holdfast.core.operator_commands import AnyCommand, Command
+from holdfast.core.records.catalog import BackupListing
 from holdfast.core.records.survey import Survey
 from holdfast.core.view import View
 from holdfast.discovery.leader_watch import NO_LEADERS, Leaders
@@ -40,17 +40,17 @@ from holdfast.service.model import ServiceSpec
 T = TypeVar("T")
 
 STATUS = {
-    Outcome.DONE: 200,
-    Outcome.UNCHANGED: 208,
-    Outcome.INVALID: 400,
-    Outcome.NOT_FOUND: 404,
-    Outcome.CONFLICT: 409,
+    CommandOutcome.DONE: 200,
+    CommandOutcome.UNCHANGED: 208,
+    CommandOutcome.INVALID: 400,
+    CommandOutcome.NOT_FOUND: 404,
+    CommandOutcome.CONFLICT: 409,
 }
 
 AskMaster = Callable[[Collection[str]], Inventory]
 """Asks the leading master once about these roles. Raises NoInventory."""
 
-FindBackups = Callable[[ServiceSpec, str], Found]
+FindBackups = Callable[[ServiceSpec, str], BackupListing]
 """Lists the backups of a service: its own, or those of the service that is named."""
 
 Read = Callable[[Hosted], ServiceSpec]
@@ -80,7 +80,7 @@ class FrameworkSource(Protocol):
 
     def command(self, command: Command) -> "Future[Reply]": ...
 
-    def order(self, make: Callable[[str], Order]) -> "Future[Reply]": ...
+    def order(self, make: Callable[[str], AnyCommand]) -> "Future[Reply]": ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -168,7 +168,7 @@ class Context:
 
     async def ask(self, command: Command, service: str = "") -> Answer:
         """Send a command and return the engine's answer. Raises Unanswered."""
-        words = " ".join(filter(None, command.subject()))
+        words = " ".join(filter(None, command.journal_subject()))
         return await answered(self.send(command, service), words, self.answer_seconds)
 
     async def execute(self, command: Command) -> Response:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from holdfast.agent.backup.restic_call import Owner
 from holdfast.agent.backup.restic_urls import SHARED, must_be_shared
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 
 ACL = "system.posix_acl_access"
 FSTAB = Path("/etc/fstab")
@@ -27,7 +27,7 @@ def mark(root: Path) -> None:
         if point := _unmounted(root):
             raise Failed(
                 f"{point} is in {FSTAB}, but not mounted. Mount it on the scheduler's machine",
-                Trouble.NOT_SHARED,
+                FailureCode.NOT_SHARED,
             )
         root.mkdir(parents=True, exist_ok=True)
         (root / SHARED).touch()
@@ -35,7 +35,7 @@ def mark(root: Path) -> None:
         raise Failed(
             f"agents make no backups until {root} has a file {SHARED}, and the scheduler cannot"
             f" make it ({error.strerror}). Mount the disk, and let its user write there",
-            Trouble.NOT_SHARED,
+            FailureCode.NOT_SHARED,
         ) from error
 
 
@@ -72,7 +72,7 @@ def make_service_folder(root: Path, key: str) -> None:
         raise Failed(
             f"the scheduler cannot make {root / key} ({error.strerror}). Make it, and give it to"
             " the service's user",
-            Trouble.DENIED if isinstance(error, PermissionError) else Trouble.UNREACHABLE,
+            FailureCode.DENIED if isinstance(error, PermissionError) else FailureCode.UNREACHABLE,
         ) from error
 
 
@@ -122,7 +122,7 @@ def folders_of(root: Path, key: str) -> list[str]:
         raise Failed(
             f"the scheduler cannot read {error.filename} ({error.strerror}). Check its disk, and"
             " let the scheduler's user read it",
-            Trouble.UNREACHABLE,
+            FailureCode.UNREACHABLE,
         ) from error
 
 

@@ -11,7 +11,7 @@ import orjson
 from holdfast.agent.backup.restic import Restic
 from holdfast.agent.backup.rules import upkeep
 from holdfast.agent.backup.rules.contents import Stored
-from holdfast.agent.backup.rules.trouble import Failed
+from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast.backup.repositories import Repositories
 from holdfast.backup.restic import open_folder
 from holdfast.secrets.key_mirror import KeyMirror, Seen, Wanted, merged

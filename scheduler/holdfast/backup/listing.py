@@ -10,13 +10,13 @@ from pathlib import Path
 from typing import NamedTuple, TypeVar
 
 from holdfast.agent.backup.rules.contents import Partial, Snapshot, backups_in
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.backup import folders, index
 from holdfast.backup.repositories import NONE, Repositories
 from holdfast.backup.restic import SECONDS, open_folder
-from holdfast.core.backups.faults import repository_fault
-from holdfast.core.backups.repositories import why_unread
-from holdfast.core.records.catalog import Found, Place, Unread, listing
+from holdfast.core.backups.repositories import describe_read_failure
+from holdfast.core.backups.unreliable import repository_fault
+from holdfast.core.records.catalog import BackupFolder, BackupListing, ListingGap, build_listing
 from holdfast.service.hosted import backup_folder, backup_folders, index_folder
 from holdfast.service.instance_names import service_key, type_and_index
 from holdfast.service.model import ServiceSpec
@@ -64,20 +64,24 @@ class Reading:
         own = index_folder(self.service)
         return {name: its for name, its in self.read.items() if its is not None and name != own}
 
-    def unread(self) -> Iterator[Unread]:
+    def unread(self) -> Iterator[ListingGap]:
         """Yield what has failed, with the same words for the same trouble."""
-        words: dict[Trouble, str] = {}
-        away = not self.read and all(e.trouble is Trouble.UNREACHABLE for e in self.failed.values())
+        words: dict[FailureCode, str] = {}
+        away = not self.read and all(
+            e.trouble is FailureCode.UNREACHABLE for e in self.failed.values()
+        )
         for folder, error in self.failed.items():
             of_index = folder == index_folder(self.service)
             is_broken = of_index and len(self.failed) == 1 and bool(self.existing)
-            is_broken |= of_index and error.trouble is Trouble.DAMAGED
-            is_broken &= error.trouble is not Trouble.TIMED_OUT
-            why = why_unread(error, self.repository, folder if is_broken else "")
-            if error.trouble not in (Trouble.OTHER, Trouble.DAMAGED):
+            is_broken |= of_index and error.trouble is FailureCode.DAMAGED
+            is_broken &= error.trouble is not FailureCode.TIMED_OUT
+            why = describe_read_failure(error, self.repository, folder if is_broken else "")
+            if error.trouble not in (FailureCode.OTHER, FailureCode.DAMAGED):
                 why = words.setdefault(error.trouble, why)
-            whose = Place(self.repository, folder).instance if folder and not of_index else ""
-            yield Unread(self.repository, error.trouble, why, whose)
+            whose = (
+                BackupFolder(self.repository, folder).instance if folder and not of_index else ""
+            )
+            yield ListingGap(self.repository, error.trouble, why, whose)
             if away:
                 return
 
@@ -89,22 +93,22 @@ class Lister:
     def __init__(self, repositories: Repositories = NONE, many: bool = False) -> None:
         self.repositories = repositories
         self._allowed = repositories.allowed(many)
-        self._remembered: dict[Place, _Remembered] = {}
+        self._remembered: dict[BackupFolder, _Remembered] = {}
         self._places = {name: threading.Semaphore(2 * AT_ONCE) for name in self._allowed}
         """They bound the threads that a disk holds which does not answer."""
 
-    def find(self, service: ServiceSpec, made_by: str = "") -> Found:
+    def find(self, service: ServiceSpec, made_by: str = "") -> BackupListing:
         """Return the backups of the service, or those `made_by` another one, which may be lost."""
         defined = backup_folders(service, made_by)
         readings = self.read_all(service.name, made_by or service.name, defined, SECONDS)
         refused = [
-            Unread(name, Trouble.OTHER, why)
+            ListingGap(name, FailureCode.OTHER, why)
             for name in sorted(set(defined.values()))
             if (why := repository_fault(name, service.name, self._allowed))
         ]
         return as_listing(readings, refused)
 
-    def find_lost(self, service: str, reader: ServiceSpec | None = None) -> Found:
+    def find_lost(self, service: str, reader: ServiceSpec | None = None) -> BackupListing:
         """Return the backups of a service whose definition is not known. It may be like that of the
         `reader`, the service that asks."""
         known = backup_folders(reader, service) if reader else ()
@@ -114,13 +118,13 @@ class Lister:
                 f"the scheduler has none for {service}. Start it with --backup-repositories; with"
                 f" many services, `services` of the repository must name {service}"
             )
-            return Found(unread=(Unread("of backups", Trouble.OTHER, why),))
+            return BackupListing(gaps=(ListingGap("of backups", FailureCode.OTHER, why),))
         why = (
             f"it has no index of {service}, and restic cannot list folders. Check the name. Backups"
             " of releases before 0.4.0 are found only with the svc.yml of their service"
         )
         unknown = [
-            Unread(each.repository, Trouble.NO_SUCH_BACKUP, why)
+            ListingGap(each.repository, FailureCode.NO_SUCH_BACKUP, why)
             for each in readings
             if self.repositories.named(each.repository).path is None
             and not (each.failed or each.index)
@@ -159,7 +163,7 @@ class Lister:
             wanted = sorted(set(more) - reading.read.keys() - reading.failed.keys())
         return reading
 
-    def forget(self, place: Place) -> None:
+    def forget(self, place: BackupFolder) -> None:
         """Have a folder read anew, because it was changed."""
         self._remembered.pop(place, None)
 
@@ -195,18 +199,18 @@ class Lister:
             found = self._in_turn(name, lambda: self._snapshots(name, folder, deadline), deadline)
             if not isinstance(found, Failed):
                 answered.set()
-            elif found.trouble is Trouble.UNREACHABLE:
+            elif found.trouble is FailureCode.UNREACHABLE:
                 away.append(found)
             return found
 
-        before = {each: self._remembered.get(Place(name, each)) for each in wanted}
+        before = {each: self._remembered.get(BackupFolder(name, each)) for each in wanted}
         in_order = sorted(wanted, key=lambda each: known.at if (known := before[each]) else 0.0)
         done = _in_parallel(read, in_order, AT_ONCE, deadline)
         for folder in wanted:
             found, last = done.get(folder, _LATE), before[folder]
             if not isinstance(found, Failed):
                 reading.read[folder] = found
-            elif found.trouble is not Trouble.TIMED_OUT:
+            elif found.trouble is not FailureCode.TIMED_OUT:
                 reading.failed[folder] = found
             elif not (answered.is_set() or reading.read):
                 reading.failed[folder] = away[0] if away else _SILENT
@@ -222,7 +226,7 @@ class Lister:
         changed."""
         repository, place, begun = (
             self.repositories.named(name),
-            Place(name, folder),
+            BackupFolder(name, folder),
             time.monotonic(),
         )
         files = folders.fingerprint(repository.path / folder) if repository.path else None
@@ -244,19 +248,19 @@ class Lister:
 
 _LATE = Failed(
     "there was no time left to read it. Repeat the command at once: it goes on from there",
-    Trouble.TIMED_OUT,
+    FailureCode.TIMED_OUT,
 )
 _SILENT = Failed(
     f"no answer within {SECONDS:g} s. Check that its storage runs, and can be reached",
-    Trouble.UNREACHABLE,
+    FailureCode.UNREACHABLE,
 )
 
 
-def as_listing(readings: Sequence[Reading], unread: Iterable[Unread] = ()) -> Found:
+def as_listing(readings: Sequence[Reading], unread: Iterable[ListingGap] = ()) -> BackupListing:
     """Return the backups that were read."""
-    return listing(
+    return build_listing(
         (
-            (Place(reading.repository, folder), snapshots)
+            (BackupFolder(reading.repository, folder), snapshots)
             for reading in readings
             for folder, snapshots in reading.existing.items()
         ),
@@ -272,11 +276,11 @@ def _further(reading: Reading, known: Collection[str]) -> Iterator[str]:
     counts: dict[tuple[str, str], int] = {}
     existing = reading.existing
     for folder in {*known, *existing}:
-        place = Place(reading.repository, folder)
+        place = BackupFolder(reading.repository, folder)
         pod, number = type_and_index(place.instance)
         made = (each.manifest for each in backups_in(folder, existing.get(folder, ())))
         told = [number + 1 + FURTHER, *(each.count for each in made if each is not None)]
-        counts[pod, place.name] = max(counts.get((pod, place.name), 0), *told)
+        counts[pod, place.section] = max(counts.get((pod, place.section), 0), *told)
     for (pod, name), count in counts.items():
         yield from (backup_folder(reading.service, f"{pod}-{n}", name) for n in range(count))
 

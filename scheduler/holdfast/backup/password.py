@@ -13,7 +13,7 @@ from enum import StrEnum
 
 from holdfast.agent.backup.restic import Restic, json_in
 from holdfast.agent.backup.rules.contents import backups_in
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.work import FORMER_PASSWORD, PASSWORD, why_password_unused
 from holdfast.agent.backup.tool_folder import TOOL_PASSWORD
 from holdfast.backup import folders, index
@@ -169,7 +169,8 @@ class Change:
     def _failures(self) -> str:
         wrong = f"neither password opens it. Write the one that does as {FORMER_PASSWORD}"
         told = [
-            f"{folder or self._name}: {wrong if error.trouble is Trouble.WRONG_PASSWORD else error}"
+            f"{folder or self._name}:"
+            f" {wrong if error.trouble is FailureCode.WRONG_PASSWORD else error}"
             for folder, error in list(self._failed.items())[:NAMED]
         ]
         more = len(self._failed) - NAMED
@@ -221,7 +222,7 @@ class Change:
         try:
             found = self._with(password, folder).snapshots()
         except Failed as error:
-            if error.trouble is not Trouble.WRONG_PASSWORD:
+            if error.trouble is not FailureCode.WRONG_PASSWORD:
                 raise
             return False
         if found is None:

@@ -11,11 +11,11 @@ import structlog
 
 from holdfast.agent.backup.restic import Restic
 from holdfast.agent.backup.rules import retention, upkeep
-from holdfast.agent.backup.rules.trouble import Failed
+from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast.backup.repositories import Repositories
 from holdfast.backup.restic import open_folder
 from holdfast.core.backups.guardrails import forbidden_copy
-from holdfast.core.backups.repositories import why_unread
+from holdfast.core.backups.repositories import describe_read_failure
 from holdfast.core.records.framework_ids import FRAMEWORK_PATH
 from holdfast.secrets.sealing import KEYS, without_keys
 from holdfast.service.hosted import index_folder, records_folder
@@ -91,7 +91,7 @@ class RecordsArchive:
 
     def _unreadable(self, error: Failed) -> NoCopy:
         name = self.repositories.records
-        return NoCopy(f"repository {name} cannot be read: {why_unread(error, name)}")
+        return NoCopy(f"repository {name} cannot be read: {describe_read_failure(error, name)}")
 
     def load(self, id_: str) -> dict[str, Record]:
         """Return the records of a copy or of the `latest`, in the present format. Raises NoCopy."""

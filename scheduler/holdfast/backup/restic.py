@@ -13,8 +13,8 @@ from holdfast.agent.backup.restic_runner import STALL_SECONDS, Options
 from holdfast.agent.backup.restic_urls import URL
 from holdfast.agent.backup.rules import upkeep
 from holdfast.agent.backup.rules.contents import Partial
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.manifest import TOOL_STORED_BYTES, noted_bytes
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.agent.backup.rules.work import FORMER_PASSWORD, OTHER_PASSWORDS, PASSWORD
 from holdfast.backup import folders
 from holdfast.backup.repositories import Repositories
@@ -127,7 +127,7 @@ def remove(repositories: Repositories, backup: Backup) -> str:
     try:
         upkeep.remove(folder, [backup.stored])
     except Failed as error:
-        if error.trouble in (Trouble.UNREACHABLE, Trouble.WRONG_PASSWORD):
+        if error.trouble in (FailureCode.UNREACHABLE, FailureCode.WRONG_PASSWORD):
             raise
         left = open_folder(repositories, place.repository, place.folder).snapshots()
         if left is None or isinstance(left, Partial):

@@ -9,7 +9,7 @@ from holdfast.backup.listing import Lister
 from holdfast.backup.password import PasswordChanges
 from holdfast.backup.repositories import NONE, Repositories
 from holdfast.backup.watch import RepositoryWatch
-from holdfast.core.records.catalog import Backup, Found
+from holdfast.core.records.catalog import Backup, BackupListing
 from holdfast.core.view import View
 from holdfast.service.model import ServiceSpec
 
@@ -31,10 +31,10 @@ class BackupStore:
         self.deleting: Mapping[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         """By service. Two deletions at once could each rely on the backup that the other takes."""
 
-    def find(self, service: ServiceSpec, made_by: str = "") -> Found:
+    def find(self, service: ServiceSpec, made_by: str = "") -> BackupListing:
         """List as the `lister` does. A trouble that it meets soon becomes a condition."""
         found = self.lister.find(service, made_by)
-        if found.unread and not made_by:
+        if found.gaps and not made_by:
             self.watch.doubt(service.name)
         return found
 

@@ -2,13 +2,13 @@
 
 from collections.abc import Callable, Iterable, Iterator
 
-from holdfast.core.backups.guardrails import forbidden_folder, owner_of
-from holdfast.core.records.catalog import Found
+from holdfast.core.backups.guardrails import forbidden_folder, tool_folder_owner
+from holdfast.core.records.catalog import BackupListing
 from holdfast.service.model import ServiceSpec
 from holdfast.service.policy.guardrails import Guardrails
 from holdfast.service.policy.model import SitePolicy
 
-FindBackups = Callable[[ServiceSpec, str], Found]
+FindBackups = Callable[[ServiceSpec, str], BackupListing]
 
 
 def folder_refusals(
@@ -22,13 +22,15 @@ def folder_refusals(
     others = {each.name: each for each in running}
     former = others.pop(spec.name, None)
     pods = former.pods if former else ()
-    judged = {(each.repository, owner_of(each)) for pod in pods for each in pod.tool_folders}
+    judged = {
+        (each.repository, tool_folder_owner(each)) for pod in pods for each in pod.tool_folders
+    }
     rails = Guardrails.of(spec, policy)
     for pod in spec.pods:
         for folder in pod.tool_folders:
-            if (folder.repository, owner_of(folder)) in judged:
+            if (folder.repository, tool_folder_owner(folder)) in judged:
                 continue
-            judged.add((folder.repository, owner_of(folder)))
-            found = find(spec, owner_of(folder))
+            judged.add((folder.repository, tool_folder_owner(folder)))
+            found = find(spec, tool_folder_owner(folder))
             if breach := forbidden_folder(rails, folder, found, others.values()):
                 yield f"pods.{pod.type}.tool-folders.{folder.variable}: {breach}"

@@ -10,15 +10,20 @@ import structlog
 
 from holdfast.agent.backup.restic_failures import failure
 from holdfast.agent.backup.restic_urls import SHARED
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.work import FORMER_PASSWORD
 from holdfast.backup import folders, index
 from holdfast.backup.listing import Lister, Reading, as_listing
 from holdfast.backup.restic import SECONDS, open_folder
-from holdfast.core.backups.existing import seen_in
-from holdfast.core.backups.repositories import gone, recorded, why_unread, with_vanished
+from holdfast.core.backups.existing import search_recorded_backups
+from holdfast.core.backups.repositories import (
+    describe_read_failure,
+    missing_last_backups,
+    recorded_folders,
+    with_vanished_folders,
+)
 from holdfast.core.events import RepositoriesChecked
-from holdfast.core.records.catalog import Found, Unread
+from holdfast.core.records.catalog import BackupListing, ListingGap
 from holdfast.core.view import View
 from holdfast.service.hosted import backup_folders, index_folder
 
@@ -86,7 +91,7 @@ class RepositoryWatch:
         due = [view for view in views.values() if self._is_due(view, bad_files, now)]
         if not due and (views or self._marked or self._unmarked):
             return
-        if not any(recorded(view.service, view.backups) for view in views.values()):
+        if not any(recorded_folders(view.service, view.backup_records) for view in views.values()):
             self._mark_folders(())
         readings = {view.service.name: self._read(view) for view in due}
         if self._mark_folders([self._found(view, readings[view.service.name]) for view in due]):
@@ -95,25 +100,27 @@ class RepositoryWatch:
         for view in due:
             name = view.service.name
             found = self._found(view, readings[name])
-            seen = dict(seen_in(found, view.service, view.backups, view.results))
-            if found.unread:
-                post(replace(self._event(name, found, bad_files), seen=seen))
-            unread = [*found.unread, *gone(found, view.service, view.results)]
+            seen = dict(
+                search_recorded_backups(found, view.service, view.backup_records, view.results)
+            )
+            if found.gaps:
+                post(replace(self._event(name, found, bad_files), newest_backups=seen))
+            unread = [*found.gaps, *missing_last_backups(found, view.service, view.results)]
             for reading in readings[name]:
-                if reading.repository not in found.unreadable or reading.index is not None:
+                if reading.repository not in found.gap_messages or reading.index is not None:
                     unread += self._keep_up(reading, reading.repository not in doubted)
-            event = self._event(name, replace(found, unread=tuple(unread)), bad_files)
-            post(replace(event, seen=seen))
-            pause = AGAIN_SECONDS if event.troubles or doubted else EVERY_SECONDS
+            event = self._event(name, replace(found, gaps=tuple(unread)), bad_files)
+            post(replace(event, newest_backups=seen))
+            pause = AGAIN_SECONDS if event.problems or doubted else EVERY_SECONDS
             self._watched[name].due = now + pause
-            self._watched[name].troubled = _last_made(view) if event.troubles else None
+            self._watched[name].troubled = _last_made(view) if event.problems else None
 
     def _is_due(self, view: View, bad_files: Mapping[str, str], now: float) -> bool:
         """It is, too, when credentials have changed, or the service has a new core, which knows
         nothing of the last look, or a run has made a backup in spite of a trouble."""
         watched = self._watched[view.service.name]
         credentials = [(each.environment, each.doubts) for each in self._repositories.repositories]
-        state = (view.target_id, view.refused, credentials, bad_files)
+        state = (view.target_id, view.definition_errors, credentials, bad_files)
         mended = (
             watched.troubled is not None
             and _last_made(view) > watched.troubled
@@ -132,14 +139,16 @@ class RepositoryWatch:
         known = sorted(set().union(*self._watched[name].defined.values()))
         return self._lister.read_all(name, name, known, SECONDS + SECONDS_PER_FOLDER * len(known))
 
-    def _found(self, view: View, readings: Sequence[Reading]) -> Found:
+    def _found(self, view: View, readings: Sequence[Reading]) -> BackupListing:
         """Return the listing, with the cause why a folder has no mark in place of that fact."""
         for reading in readings:
             if (error := self._unmarked.get(reading.repository)) is not None:
                 reading.failed[""] = error
-        return with_vanished(as_listing(readings), recorded(view.service, view.backups))
+        return with_vanished_folders(
+            as_listing(readings), recorded_folders(view.service, view.backup_records)
+        )
 
-    def _mark_folders(self, listings: Sequence[Found]) -> bool:
+    def _mark_folders(self, listings: Sequence[BackupListing]) -> bool:
         """Mark the repositories that are folders, and return whether one has got its mark.
 
         An empty folder may be the place where a disk belongs. So it is marked only once, and not
@@ -148,7 +157,9 @@ class RepositoryWatch:
         views = self._views().values()
         there = {place.folder for found in listings for place in found.folders}
         used = {place.repository for found in listings for place in found.folders}
-        known = {place for view in views for place in recorded(view.service, view.backups)}
+        known = {
+            place for view in views for place in recorded_folders(view.service, view.backup_records)
+        }
         missed = {place.repository for place in known if place.folder not in there} - used
         marked = False
         for each in self._repositories.repositories:
@@ -161,7 +172,7 @@ class RepositoryWatch:
                             f"{each.path} lacks the backups or the file {SHARED} that it had. Mount"
                             " its disk on the scheduler's machine. To begin anew with an empty"
                             f" folder, type `mkdir -p {each.path} && touch {each.path / SHARED}`",
-                            Trouble.NOT_SHARED,
+                            FailureCode.NOT_SHARED,
                         )
                     self._lister.of_disk(each.name, folders.mark)
                     marked = True
@@ -172,7 +183,7 @@ class RepositoryWatch:
                 marked |= self._unmarked.pop(each.name, None) is not None
         return marked
 
-    def _keep_up(self, reading: Reading, may_create: bool) -> list[Unread]:
+    def _keep_up(self, reading: Reading, may_create: bool) -> list[ListingGap]:
         """Add to the index what it lacks, and return what keeps the repository from being written.
 
         `may_create`: the password has opened all folders.
@@ -182,14 +193,14 @@ class RepositoryWatch:
         lacking = wanted - index.entries(reading.index or (), index.FOLDER)
         try:
             if self._repositories.named(name).path and self._lister.of_disk(name, folders.is_full):
-                raise failure(Trouble.FULL, "its disk has no room left")
+                raise failure(FailureCode.FULL, "its disk has no room left")
             if lacking and (may_create or reading.index is not None):
                 if service != self._framework and reading.index is None:
                     self._add(name, self._framework, index.SERVICE, {service})
                 self._add(name, service, index.FOLDER, lacking)
         except Failed as error:
-            cause = error if error.trouble is Trouble.FULL else error.within(_NO_INDEX)
-            return [Unread(name, error.trouble, why_unread(cause, name))]
+            cause = error if error.trouble is FailureCode.FULL else error.within(_NO_INDEX)
+            return [ListingGap(name, error.trouble, describe_read_failure(cause, name))]
         return []
 
     def _add(self, name: str, owner: str, kind: str, entries: set[str]) -> None:
@@ -198,7 +209,7 @@ class RepositoryWatch:
         index.add(opened, kind, entries)
 
     def _event(
-        self, service: str, found: Found, bad_files: Mapping[str, str]
+        self, service: str, found: BackupListing, bad_files: Mapping[str, str]
     ) -> RepositoriesChecked:
         usable = self._lister.usable_by(service)
         unusable = {
@@ -209,20 +220,22 @@ class RepositoryWatch:
         told = {name: self._repositories.named(name).environment for name in usable}
         changing = tuple(name for name in told if told[name].get(FORMER_PASSWORD))
         doubts = {name: why for name in told if (why := self._repositories.named(name).doubt)}
-        troubles = found.unreadable | unusable
+        troubles = found.gap_messages | unusable
         disks = {}
         for name in usable:
-            if name not in found.unreadable and self._repositories.named(name).path:
+            if name not in found.gap_messages and self._repositories.named(name).path:
                 try:
                     if disk := self._lister.of_disk(name, folders.used_and_free):
                         disks[name] = disk
                 except Failed as error:
-                    troubles[name] = why_unread(error, name)
+                    troubles[name] = describe_read_failure(error, name)
         return RepositoriesChecked(service, troubles, changing, doubts, disks=disks)
 
 
 def _last_made(view: View) -> float:
-    return max((at for each in view.backups.values() for at in each.made.values()), default=0.0)
+    return max(
+        (at for each in view.backup_records.values() for at in each.made.values()), default=0.0
+    )
 
 
 _NO_INDEX = "the scheduler cannot write the index of its folders"

@@ -9,12 +9,12 @@ from datetime import UTC, datetime
 from holdfast.compliance.findings import Finding, Status
 from holdfast.compliance.guardrails import uses
 from holdfast.compliance.launched import not_launched
-from holdfast.core.backups.faults import last_made
-from holdfast.core.conditions.backups import UNCHECKED_SECONDS
-from holdfast.core.instances.encryption import EncryptionState, state_of
-from holdfast.core.placement.guardrails import spreads
-from holdfast.core.records.backups import FindingKind
-from holdfast.core.records.index import values_at
+from holdfast.core.backups.unreliable import last_backup_time
+from holdfast.core.conditions.backups import REPOSITORY_UNCHECKED_SECONDS
+from holdfast.core.instances.encryption import EncryptionState, encryption_state_of
+from holdfast.core.placement.guardrails import required_spreads
+from holdfast.core.records.backups import BackupFindingKind
+from holdfast.core.records.index import placement_values
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.records.reservations import Reservation, Volume
@@ -26,7 +26,11 @@ from holdfast.service.policy.breach import Rule
 
 _IN_REACH = (FailureCause.DOWN, FailureCause.BLOCKED)
 
-_DOUBTS = (FindingKind.NO_REPOSITORY, FindingKind.AT_RISK, FindingKind.TRIAL_FAILED)
+_DOUBTS = (
+    BackupFindingKind.NO_REPOSITORY,
+    BackupFindingKind.AT_RISK,
+    BackupFindingKind.TRIAL_FAILED,
+)
 """With these, a backup that was made may not be there, or not restore."""
 
 
@@ -35,7 +39,7 @@ def of_data(view: View) -> Iterator[Finding]:
     for pod in sorted(view.pods.values(), key=lambda pod: (pod.type, pod.index)):
         yield from _of_place(view, pod, pod.name, "")
     for left in view.retired.values():
-        yield from _of_place(view, left.former, left.pod, "retired ")
+        yield from _of_place(view, left.former_record, left.pod, "retired ")
     for spec, name in not_launched(view):
         rules = (Rule.REGIONS, Rule.ENCRYPTION_AT_REST) if spec.volume_paths else (Rule.REGIONS,)
         yield from (Finding(r, Status.UNKNOWN, "not launched yet", name, spec.type) for r in rules)
@@ -43,8 +47,8 @@ def of_data(view: View) -> Iterator[Finding]:
         yield from _spread(view, spec)
         yield from _backups(view, spec)
     yield from _storage(view)
-    if view.policy.records:
-        text = f"the scheduler copies its records to {view.policy.records}"
+    if view.admission_policy.records:
+        text = f"the scheduler copies its records to {view.admission_policy.records}"
         yield Finding(Rule.REPOSITORIES, Status.PASS, text)
 
 
@@ -61,7 +65,7 @@ def _of_place(view: View, pod: Pod, name: str, kind: str) -> Iterator[Finding]:
 
 def _encryption(volume: Volume | ReplicatedVolume, name: str, kind: str) -> Iterator[Finding]:
     its, what = volume.encryption, f"{kind}volume {volume.path} ({volume.id})"
-    if state_of(volume) is EncryptionState.ENCRYPTED and its and its.proven is not None:
+    if encryption_state_of(volume) is EncryptionState.ENCRYPTED and its and its.proven is not None:
         text = f"{what} has the fscrypt key {its.identifier}, proven since {_time(its.proven)}"
         yield Finding(Rule.ENCRYPTION_AT_REST, Status.PASS, text, name, type_of(name))
     elif kind and its is not None and not its.new:  # the core tells of those in use
@@ -77,8 +81,8 @@ def _spread(view: View, spec: PodSpec) -> Iterator[Finding]:
         text = "still has local volumes, until each instance has moved"
         for rule in (Rule.MIN_COPIES, Rule.MIN_ZONES):
             yield Finding(rule, Status.UNKNOWN, text, spec.type, spec.type)
-    for rule, field, least in spreads(view.guardrails, spec):
-        values = sorted({value for held in copies for value in values_at(held, field)})
+    for rule, field, least in required_spreads(view.guardrails, spec):
+        values = sorted({value for held in copies for value in placement_values(held, field)})
         if len(values) >= least:
             where = f"in the zones {', '.join(values)}"
             text = f"has volumes {where if rule is Rule.MIN_ZONES else f'on {len(values)} agents'}"
@@ -92,27 +96,29 @@ def _spread(view: View, spec: PodSpec) -> Iterator[Finding]:
 def _is_copy(pod: Pod, held: Reservation) -> bool:
     """A volume that is only reserved, still being filled, gone or failing is no copy."""
     is_sound = all(each.is_sound for each in held.volumes)
-    return is_sound and pod.may_hold_data and pod.replaced is None
+    return is_sound and pod.may_hold_data and pod.predecessor is None
 
 
 def _is_in_reach(view: View, pod: Pod, held: Reservation) -> bool:
     """An agent that is away, or back without its reservation, proves no copy."""
-    decision = view.verdicts.get(pod.name)
+    decision = view.recovery_decisions.get(pod.name)
     is_lost = decision is not None and decision.cause not in _IN_REACH
-    return held.agent_id not in view.away and not is_lost
+    return held.agent_id not in view.unreachable_agents and not is_lost
 
 
 def _backups(view: View, spec: PodSpec) -> Iterator[Finding]:
     if text := uses(spec, view.guardrails.policy).get(Rule.REPOSITORIES):
         yield Finding(Rule.REPOSITORIES, Status.PASS, text, spec.type, spec.type)
     plans = {plan: of for plan, (pod, of) in view.service.backups.items() if pod.type == spec.type}
-    records = [(plans[plan], record) for plan, record in view.backups.items() if plan in plans]
+    records = [
+        (plans[plan], record) for plan, record in view.backup_records.items() if plan in plans
+    ]
     for name in (f"{spec.type}-{n}" for n in range(spec.count if spec.volume_paths else 0)):
-        made = ((last_made(of, record, name), record.plan) for of, record in records)
+        made = ((last_backup_time(of, record, name), record.plan) for of, record in records)
         at, plan = max(made, default=(0.0, ""))
-        if at and view.at - at <= view.guardrails.rules.max_backup_age:
+        if at and view.taken_at - at <= view.guardrails.rules.max_backup_age:
             doubt = _doubt(view, plan, (name, spec.type))
-            if at <= (renewed := view.backups[plan].renewed.get(name, 0.0)):
+            if at <= (renewed := view.backup_records[plan].renewed.get(name, 0.0)):
                 doubt = (
                     f", but the instance left its volumes at {_time(renewed)}. Type `holdfast"
                     f" backup now {plans[plan].name}`"
@@ -125,12 +131,12 @@ def _backups(view: View, spec: PodSpec) -> Iterator[Finding]:
 def _doubt(view: View, plan: str, owners: tuple[str, ...]) -> str:
     """Return why the record of a backup does not prove it, as the end of a sentence."""
     trial = trial_plan(view.service.backups[plan][1].name)
-    for each in view.findings:
-        is_its = each.of.plan in (plan, trial) and each.of.owner in owners
+    for each in view.backup_findings:
+        is_its = each.subject.plan in (plan, trial) and each.subject.owner in owners
         if is_its and each.kind in _DOUBTS:
             return f", but {each.text}"
-    checked = view.repositories_checked
-    if not checked or view.at - checked >= UNCHECKED_SECONDS:
+    checked = view.repositories_checked_at
+    if not checked or view.taken_at - checked >= REPOSITORY_UNCHECKED_SECONDS:
         return ", but the scheduler has not looked at its repository within the last hour"
     return ""
 
@@ -147,8 +153,8 @@ def _storage(view: View) -> Iterator[Finding]:
         if seen is None or (pool := seen.pool) is None:
             continue  # the core tells that this is unknown
         status, text = Status.PASS, f"keeps {pool.copies} copies, by {pool.failure_domain}"
-        if seen.trouble is not None:
-            status, text = Status.UNKNOWN, f"cannot be asked: {seen.trouble.text}"
+        if seen.failure is not None:
+            status, text = Status.UNKNOWN, f"cannot be asked: {seen.failure.text}"
         elif pool.degraded or pool.inactive:
             status, text = Status.UNKNOWN, "is degraded, so some data lacks copies at the moment"
         for rule in (Rule.MIN_COPIES, Rule.MIN_ZONES):

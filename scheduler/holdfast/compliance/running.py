@@ -11,7 +11,7 @@ from holdfast.compliance.report import Judged
 from holdfast.compliance.state import of_state
 from holdfast.core.conditions.guardrails import running_breaches
 from holdfast.core.conditions.vitals import Vitals
-from holdfast.core.placement.guardrails import forbidden_reservation
+from holdfast.core.placement.guardrails import reservation_breach
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of
 from holdfast.service.policy.breach import Breach, Rule
@@ -37,11 +37,11 @@ def judge_running(view: View, vitals: Vitals) -> Judged:
 
 def _of_policy(view: View) -> Finding:
     known = view.policy_in_force
-    if known.trouble:
+    if known.file_problem:
         result = (
             "no policy is in force" if known.site.lost else "the previous policy stays in force"
         )
-        return Finding(Check.VALID_POLICY, Status.FAIL, f"{result}: {known.trouble}")
+        return Finding(Check.VALID_POLICY, Status.FAIL, f"{result}: {known.file_problem}")
     if not known.site.sha256:
         return Finding(Check.VALID_POLICY, Status.NOT_APPLICABLE, "the scheduler has no policy")
     return Finding(Check.VALID_POLICY, Status.PASS, "the file is in force as it is")
@@ -51,7 +51,7 @@ def _of_copies(view: View) -> Iterator[Breach]:
     """A move may have begun before the policy became stricter."""
     for name, move in view.moves.items():
         held = move.target if move.sent else None
-        breach = forbidden_reservation(view.guardrails, held) if held else None
+        breach = reservation_breach(view.guardrails, held) if held else None
         if held and breach and breach.rule is not Rule.DATA_CLASS:
             text = f"a move has copied data of {name} to {held.hostname}: {breach.message}"
             yield replace(breach, message=text, pod=type_of(name), instances=(name,))

@@ -19,17 +19,20 @@ def of_state(view: View, vitals: Vitals) -> Iterator[Finding]:
 
 
 def _doubts(view: View, vitals: Vitals) -> Iterator[tuple[str, str]]:
-    if vitals.store_lost is not None:
+    if vitals.zookeeper_lost_since is not None:
         yield "", "ZooKeeper is unavailable, so the scheduler notes no changes"
     if not view.connected:
         yield "", "the scheduler is not connected to Mesos"
-    elif view.link.reconciling or view.link.never_told:
+    elif view.mesos_link.reconciling or view.mesos_link.awaits_task_list:
         yield "", "Mesos has not yet confirmed which tasks run"
     for name, pod in sorted(view.pods.items()):
-        if name in view.link.silent or any(task.uncertain for task in pod.tasks):
+        if name in view.mesos_link.silent_instances or any(task.uncertain for task in pod.tasks):
             yield name, "the agent is unreachable"
     yield from ((name, "not launched yet") for _, name in not_launched(view))
-    yield from ((id_, "no record has this running task") for id_ in sorted(view.link.unrecorded))
+    yield from (
+        (id_, "no record has this running task")
+        for id_ in sorted(view.mesos_link.unrecorded_task_ids)
+    )
     for each in view.quarantined.values():
         if each.kind == "volume" and each.owner is None:
             yield each.id, f"no record has this volume on {each.hostname}"

@@ -15,10 +15,10 @@ Each check restarts at most one instance. `check_rotation` belongs to `holdfast 
 from datetime import UTC, datetime
 
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.disruption.stop_rules import Action, Rule, StopRequest
+from holdfast.core.disruption.stop_rules import StopAction, StopRequest, StopRule
 from holdfast.core.errors import Conflict
-from holdfast.core.instances.activity import announce, obstacle
-from holdfast.core.instances.activity_table import OF_PEERS, Activity
+from holdfast.core.instances.activity import announce, why_blocked
+from holdfast.core.instances.activity_table import CHECKED_BY_GATE, Activity
 from holdfast.core.instances.replace import restart_pod
 from holdfast.core.launch.secrets import VALIDITY_SECONDS
 from holdfast.core.outbox import Outbox
@@ -26,7 +26,7 @@ from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import Task
-from holdfast.core.shortage import Signer, Stage
+from holdfast.core.shortage import RotationStage, Signer
 from holdfast.service.instance_names import type_of
 
 CHECK_INTERVAL_SECONDS = 5.0
@@ -43,15 +43,15 @@ _RESTART_CAUSE = Cause(CauseCode.NEW_CERTIFICATE, "restarted for a new certifica
 """The reason that is stored with the stop of the tasks."""
 
 _NEXT_ROTATION_STEP = {
-    Stage.ALONE: (
+    RotationStage.ALONE: (
         "step 1 of 3: there is a new authority. Tasks trust it from their next launch on; the old"
         " one still signs. Restart all instances with certificates, then rotate again"
     ),
-    Stage.COMING: (
+    RotationStage.COMING: (
         "step 2 of 3: the new authority signs; the old one is still trusted. Restart all"
         " instances with certificates, then rotate again"
     ),
-    Stage.FORMER: (
+    RotationStage.FORMER: (
         "step 3 of 3: the old authority is removed. Tasks stop trusting it at their next launch"
     ),
 }
@@ -85,12 +85,12 @@ class CertificateRenewal:
         signer = self._gate.shortage.signer
         if renew_before is None or signer is None or now < self._next_check_at:
             return
-        if self._awaits_echo and not self._gate.news.is_confirmed(now):
+        if self._awaits_echo and not self._gate.freshness.is_confirmed_by_echo(now):
             return
         self._next_check_at = now + CHECK_INTERVAL_SECONDS
         self._awaits_echo = False
 
-        is_deployed = ledger.deployed == ledger.target_id
+        is_deployed = ledger.deployed_config_id == ledger.target_id
         reasons = self._renewal_reasons(signer, renew_before, now) if is_deployed else {}
         # Make the pending renewals visible to other operations on the same instances.
         announce(ledger, Activity.RENEWAL, dict.fromkeys(reasons, _PENDING_RENEWAL))
@@ -103,7 +103,7 @@ class CertificateRenewal:
 
         # Switchovers and drills are ignored here, because the gate checks for them.
         obstacles = {
-            name: obstacle(ledger, urgency[name], name, but=OF_PEERS)
+            name: why_blocked(ledger, urgency[name], name, ignored=CHECKED_BY_GATE)
             for name in reasons
             if _is_up(ledger.pods[name])
         }
@@ -119,15 +119,15 @@ class CertificateRenewal:
         """
         pods = self._ledger.pods
         types_with_due_leader = set()
-        for leader_name in self._gate.leaders.known.weights:
+        for leader_name in self._gate.leaders.current_roles.stop_weights:
             leader = pods.get(leader_name)
-            if leader is not None and due(leader, signer, renew_before, now):
+            if leader is not None and renewal_reason(leader, signer, renew_before, now):
                 types_with_due_leader.add(leader.type)
 
         reasons = {}
         for name, pod in pods.items():
             extra_seconds = MIN_GAIN_SECONDS if pod.type in types_with_due_leader else 0.0
-            if reason := due(pod, signer, renew_before + extra_seconds, now):
+            if reason := renewal_reason(pod, signer, renew_before + extra_seconds, now):
                 reasons[name] = reason
         return reasons
 
@@ -153,36 +153,42 @@ class CertificateRenewal:
     ) -> None:
         """Restart the first of the instances that the gate lets stop. Leaders are tried last."""
         # Only the instances that lead, or may lead, have a weight.
-        leader_weights = self._gate.leaders.known.weights
+        leader_weights = self._gate.leaders.current_roles.stop_weights
         for name in sorted(candidates, key=lambda name: leader_weights.get(name, 0)):
             pod = self._ledger.pods[name]
             task_names = [task.name for task in pod.tasks]
             request = StopRequest(
-                Action.RENEW_CERTIFICATE, pod, task_names, _RESTART_CAUSE, activity=urgency[name]
+                StopAction.RENEW_CERTIFICATE,
+                pod,
+                task_names,
+                _RESTART_CAUSE,
+                activity=urgency[name],
             )
             # A leader waits for its followers, unless its renewal is urgent. A follower that
             # cannot be restarted must not let the leader's certificate expire.
             if name in leader_weights and urgency[name] is not Activity.URGENT_RENEWAL:
-                request.ahead = [other for other in candidates if type_of(other) == pod.type]
+                request.due_to_stop = [other for other in candidates if type_of(other) == pod.type]
 
-            denial = self._gate.denial(request, now)
+            denial = self._gate.check_stop(request, now)
             if denial is None:
                 restart_pod(self._ledger, name, _RESTART_CAUSE)
-                self._gate.checks.done(name)  # the disruption check must be asked anew next time
+                self._gate.disruption_checks.on_stop(
+                    name
+                )  # the disruption check must be asked anew next time
                 self._outbox.log(f"{name} is being restarted on its volumes: {reasons[name]}")
                 return
-            if denial.rule is Rule.ECHO:
+            if denial.rule is StopRule.ECHO:
                 self._next_check_at = now
                 self._awaits_echo = True
                 return
 
 
-def due(pod: Pod, signer: Signer, renew_before: float, now: float) -> str:
+def renewal_reason(pod: Pod, signer: Signer, renew_before: float, now: float) -> str:
     """Return why the instance needs new certificates, or "" if it does not."""
     # A new certificate cannot outlive the authority that signs it.
     new_expiry = min(now + VALIDITY_SECONDS, signer.ends)
     for task in pod.tasks:
-        certificate = task.certified
+        certificate = task.certificates
         if certificate is None or not task.live:
             continue
         if certificate.signer != signer.id:
@@ -199,21 +205,25 @@ def due(pod: Pod, signer: Signer, renew_before: float, now: float) -> str:
 def _expires_within(pod: Pod, seconds: float, now: float) -> bool:
     """Return whether a live task of the instance has a certificate that expires that soon."""
     for task in pod.tasks:
-        if task.live and task.certified and task.certified.ends - now < seconds:
+        if task.live and task.certificates and task.certificates.ends - now < seconds:
             return True
     return False
 
 
 def _is_up(pod: Pod) -> bool:
     """Return whether each task of the instance is ready, or has ended after reaching its goal."""
-    return all(task.running or (task.dead and task.reached) for task in pod.tasks)
+    return all(task.running or (task.dead and task.goal_reached_under) for task in pod.tasks)
 
 
-def outdated(ledger: Ledger, signer: Signer) -> list[str]:
+def instances_with_outdated_certificates(ledger: Ledger, signer: Signer) -> list[str]:
     """Return the instances that may run a task with a certificate from an earlier signer."""
 
     def is_outdated(task: Task) -> bool:
-        return task.certified is not None and task.certified.signer != signer.id and not task.dead
+        return (
+            task.certificates is not None
+            and task.certificates.signer != signer.id
+            and not task.dead
+        )
 
     return [name for name, pod in ledger.pods.items() if any(map(is_outdated, pod.tasks))]
 
@@ -231,7 +241,7 @@ def check_rotation(ledger: Ledger, signer: Signer | None, force: bool) -> str:
             "the operator provides the authority (--tls-ca-certificate): change that file and"
             " restart the scheduler. Nothing was changed",
         )
-    outdated_names = outdated(ledger, signer)
+    outdated_names = instances_with_outdated_certificates(ledger, signer)
     if outdated_names and not force:
         have = "has a certificate" if len(outdated_names) == 1 else "have certificates"
         raise Conflict(

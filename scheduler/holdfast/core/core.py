@@ -30,20 +30,20 @@ from itertools import chain
 
 from holdfast.core import events as ev
 from holdfast.core.backups.give_way import give_way_to_restores
-from holdfast.core.disruption.first_look import DownOnRecord
+from holdfast.core.disruption.down_on_record import DownOnRecord
 from holdfast.core.effects import Effect, Journalled, Log, Write
 from holdfast.core.event_handlers import EventHandlers
 from holdfast.core.instances.activity import operations_need_steps
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.make_view import make_view, with_problems_of
-from holdfast.core.orders import Command
+from holdfast.core.operator_commands import Command
 from holdfast.core.pacing import SLICE
-from holdfast.core.parts import CoreParts, Memory, MesosSession
-from holdfast.core.plans.derive import stopped_words
+from holdfast.core.parts import CoreMemory, CoreParts, MesosSession
+from holdfast.core.plans.derive import describe_stopped_update
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.roles.role import Role
-from holdfast.core.settings import USUAL, CoreSettings
+from holdfast.core.roles.role import EndpointRole
+from holdfast.core.settings import DEFAULT_CORE_SETTINGS, CoreSettings
 from holdfast.core.tasks.echo import Echo
 from holdfast.core.view import View
 
@@ -66,9 +66,9 @@ class Core:
         launch_settings: LaunchSettings,
         new_id: Callable[[], str],
         definition_errors: Sequence[str] = (),
-        core_settings: CoreSettings = USUAL,
+        core_settings: CoreSettings = DEFAULT_CORE_SETTINGS,
         echo: Echo | None = None,
-        memory: Memory | None = None,
+        memory: CoreMemory | None = None,
     ) -> None:
         """Create the core.
 
@@ -78,7 +78,7 @@ class Core:
         """
         self.ledger = ledger
         """The service's records."""
-        self.memory = memory or Memory(ledger, core_settings, echo or Echo())
+        self.memory = memory or CoreMemory(ledger, core_settings, echo or Echo())
         """The state outside the ledger that the next core inherits after an update."""
         self._previous_core_view = self.memory.hand_over()
         """The last view of the previous core. None once this core has caught up."""
@@ -87,7 +87,7 @@ class Core:
         )
         self._session = MesosSession()
         self._event_handlers = EventHandlers(self._parts, self._session)
-        self.drills = self._parts.drill_access
+        self.drill_access = self._parts.drill_access
         """The interface through which failure drills stop instances and give commands."""
         self._deferred_commands: list[Command] = []
         """The commands without a reply. Each step tries them again."""
@@ -95,7 +95,7 @@ class Core:
         """Whether the update made an instance fail at the last check. Each change is logged."""
         self._matching_work = 0
         """How much work the current step has spent on offers and launches."""
-        self.unfinished = False
+        self.has_unfinished_work = False
         """Whether the last step left work undone. The caller should step again immediately."""
         self._is_catching_up = sum(spec.count for spec in ledger.service.pods) > SLICE
         """Whether changed records wait to be processed. For a new core all instances count as
@@ -105,9 +105,9 @@ class Core:
 
     # -- the interface for the framework --------------------------------------------------------
 
-    def know_roles(self, roles: Mapping[str, Role]) -> None:
+    def set_endpoint_roles(self, roles: Mapping[str, EndpointRole]) -> None:
         """Record for the next step which instance leads each endpoint, such as a primary."""
-        self._parts.gate.leaders.known.take(roles)
+        self._parts.gate.leaders.current_roles.set_roles(roles)
 
     def step(self, events: Iterable[ev.Event], now: float) -> list[Effect]:
         """Process the events, decide once, and return the effects, with the writes first.
@@ -116,7 +116,7 @@ class Core:
         """
         parts = self._parts
         session = self._session
-        self.unfinished = False
+        self.has_unfinished_work = False
         self._matching_work = 0
         if not session.first_step_at:
             session.first_step_at = now
@@ -140,8 +140,8 @@ class Core:
     def _take_effects(self) -> list[Effect]:
         """Remove the effects of this step from the ledger and the outbox, and return them."""
         # The ledger collects the effects that create and destroy the keys of encrypted volumes.
-        effects = [*self.ledger.key_orders, *self._parts.outbox.take()]
-        self.ledger.key_orders = []
+        effects = [*self.ledger.key_effects, *self._parts.outbox.take()]
+        self.ledger.key_effects = []
         writes = self.ledger.take_writes()
         if self._parts.uninstall.done:
             return effects  # nothing is stored any more, not even a refused command
@@ -158,13 +158,15 @@ class Core:
             if self._previous_core_view is not None:
                 view = with_problems_of(view, self._previous_core_view)
             elif not self._has_caught_up_once:
-                view = replace(view, upkeep=replace(view.upkeep, down=DownOnRecord(self.ledger)))
+                view = replace(
+                    view, maintenance=replace(view.maintenance, down=DownOnRecord(self.ledger))
+                )
         self.memory.last_view = view
         return view
 
     def impossible_backups(self) -> Iterable[str]:
         """Return a message for each backup of the definition that has no repository."""
-        return self._parts.schedule.impossible().values()
+        return self._parts.backup_schedule.impossible_backups().values()
 
     @property
     def suppressed(self) -> bool:
@@ -172,7 +174,7 @@ class Core:
         return self._parts.offer_demand.suppressed
 
     @property
-    def work(self) -> int:
+    def last_step_work(self) -> int:
         """How many events, instances, offers and launches the last step has processed."""
         return self._parts.coordinator.queue.work + self._matching_work
 
@@ -182,47 +184,47 @@ class Core:
         parts = self._parts
         return not (
             operations_need_steps(self.ledger)
-            or self.unfinished
+            or self.has_unfinished_work
             or self._session.reconciling
             or self._deferred_commands
             or parts.gate.down.names
-            or parts.offer_demand.instances_wait
-            or parts.failed_calls.open
+            or parts.offer_demand.has_waiting_instances
+            or parts.failed_calls.has_pending_declines
             or parts.uninstall.begun
         )
 
     @property
-    def has_offers(self) -> bool:
+    def has_unanswered_offers(self) -> bool:
         """Whether the core holds an offer that it has neither accepted nor declined."""
         return bool(self._parts.offers)
 
     @property
-    def withdrawing(self) -> bool:
+    def has_pending_failed_calls(self) -> bool:
         """Whether an ACCEPT that has failed may still reach the master and launch tasks."""
-        return self._parts.failed_calls.open
+        return self._parts.failed_calls.has_pending_declines
 
-    def journalled(self) -> Iterator[Journalled | Log]:
+    def stored_history(self) -> Iterator[Journalled | Log]:
         """Yield the stored commands and the last failure of each task, the oldest first.
 
         A restarted scheduler shows these as the history of the service.
         """
         history: list[Journalled | Log] = [
-            entry.journalled() for entry in self.ledger.journal.entries
+            entry.as_effect() for entry in self.ledger.journal.entries
         ]
         for name, pod in self.ledger.pods.items():
             for task in pod.tasks:
-                if task.failed is not None:
-                    text = f"{name}: {task.name} failed: {task.failed}"
-                    history.append(Log(text, at=task.failed.at))
+                if task.last_failure is not None:
+                    text = f"{name}: {task.name} failed: {task.last_failure}"
+                    history.append(Log(text, at=task.last_failure.at))
         yield from sorted(history, key=lambda entry: entry.at)
 
-    def take_deferred(self) -> Sequence[ev.Event]:
+    def take_unanswered_events(self) -> Sequence[ev.Event]:
         """Remove the unanswered offers and commands, and return them for the next core."""
         commands = self._deferred_commands
         self._deferred_commands = []
         return [*self._parts.offers.take_all(), *commands]
 
-    def refuse_deferred(self, why_refused: Callable[[Command], str | None]) -> None:
+    def refuse_deferred_commands(self, why_refused: Callable[[Command], str | None]) -> None:
         """Refuse each deferred command for which `why_refused` returns a reason."""
         for command in tuple(self._deferred_commands):
             reason = why_refused(command)
@@ -230,21 +232,21 @@ class Core:
                 self._deferred_commands.remove(command)
                 self._parts.outbox.send(self._parts.commands.refuse(command, reason))
 
-    def give_up(self, now: float) -> list[str]:
+    def forget_remaining_hosts(self, now: float) -> list[str]:
         """Forget the reservations that an uninstall still waits for. The next step stores that.
 
         Return a message for each forgotten host, which says what stays on the host.
         """
         return self._parts.uninstall.forget_all_hosts(now)
 
-    def end(self) -> list[Effect]:
+    def finish_uninstall(self) -> list[Effect]:
         """Mark the uninstall as done, once Mesos has nothing of the service any more.
 
         Return the last effects, such as a warning about data that stays on machines.
         """
         parts = self._parts
         self._session.connected = False
-        parts.tasks.disconnected()
+        parts.tasks.on_disconnected()
         parts.offers.clear()
         parts.outbox.send(*parts.uninstall.finish())
         return parts.outbox.take()
@@ -260,9 +262,9 @@ class Core:
         work_queue = parts.coordinator.queue
         parts.readiness.step(now)
         parts.freshness.begin_step()
-        if parts.uninstall.begun or not (self._is_catching_up or work_queue.undecided):
+        if parts.uninstall.begun or not (self._is_catching_up or work_queue.has_undecided):
             # The offers of a large cluster are used in groups. Take the next group.
-            parts.offers.advance(parts.coordinator.wanted.values())
+            parts.offers.advance_to_next_group(parts.coordinator.requirements.values())
 
         events = [*self._deferred_commands, *new_events]
         self._deferred_commands = []
@@ -270,7 +272,7 @@ class Core:
         for event in events:
             if not isinstance(event, Command):
                 self._event_handlers.on_event(event, now)
-        parts.freshness.events_taken(now)
+        parts.freshness.on_events_processed(now)
 
         if not parts.uninstall.begun:
             # Commands must see how far backups and triggered plans are after these events.
@@ -284,16 +286,18 @@ class Core:
         parts.tasks.step(now)  # declines the offers of failed calls again
         self._update_duplicates(now)
         # An offer can prove that a task has ended, or that its external volume is unmounted.
-        parts.unreachable.look(parts.offers.values(), now)
-        parts.unmounts.look(parts.offers.values(), self._session.subscribed_at, now)
+        parts.unreachable_agents.check_silent_agents(parts.offers.current_group(), now)
+        parts.unmounts.update_from_offers(
+            parts.offers.current_group(), self._session.subscribed_at, now
+        )
 
     def _on_command(self, command: Command, now: float) -> None:
         """Carry out the command and reply, or defer the command to the next step."""
         parts = self._parts
         if self._is_catching_up:
             self._deferred_commands.append(command)
-            self.unfinished = True
-            parts.coordinator.queue.hurry()  # catch up in larger slices
+            self.has_unfinished_work = True
+            parts.coordinator.queue.enlarge_slice()  # catch up in larger slices
             return
         effects = parts.commands.carry_out(command, now)
         parts.outbox.send(*effects)
@@ -302,14 +306,14 @@ class Core:
 
     def _update_backup_runs(self, now: float) -> None:
         """Record the progress of running backups; while catching up, only a slice of it."""
-        self._parts.schedule.observe(now, whole=not self._is_catching_up)
+        self._parts.backup_schedule.update_tries(now, all_changes=not self._is_catching_up)
 
     def _update_duplicates(self, now: float) -> None:
         """Update the duplicates: reservations that another host than the recorded one offers."""
         parts = self._parts
-        has_forgotten_some = parts.duplicates.follow_records(now)
+        has_forgotten_some = parts.duplicates.forget_resolved(now)
         if has_forgotten_some:
-            parts.offer_demand.sweep(now)
+            parts.offer_demand.request_all_offers(now)
         for message in parts.duplicates.take_messages():
             parts.outbox.log(message, warning=True)
 
@@ -320,26 +324,30 @@ class Core:
         parts = self._parts
         all_decided = self._decide(now)
         if not all_decided:
-            self.unfinished = True
+            self.has_unfinished_work = True
             self._update_backup_runs(now)
             if self._session.connected:
                 parts.tasks.follow_up(now)
             return
-        self.unfinished |= parts.recovery.unfinished or parts.coordinator.queue.has_more
+        self.has_unfinished_work |= (
+            parts.recovery.unfinished or parts.coordinator.queue.needs_another_step
+        )
 
         # Shortly before a failover is due, offers are collected and kept for its launch.
         countdown = parts.failover_countdown
-        failover_agent_ids = countdown.look(parts.offers.values(), now)
+        failover_agent_ids = countdown.update(parts.offers.current_group(), now)
         if countdown.keeps_offers:
             # Called for its side effect: it requests the master's confirmation early.
-            parts.freshness.is_confirmed(now)
+            parts.freshness.is_confirmed_by_echo(now)
 
-        requirements = parts.coordinator.wanted.values()
+        requirements = parts.coordinator.requirements.values()
         if self._may_use_offers(requirements, now):
             # The agents of moves are a generator. It is read after the offers were used, because
             # a move may have a new target by then.
             awaited_agent_ids = chain(
-                parts.retired_local_volumes.agents(), parts.move_offers.agents(), failover_agent_ids
+                parts.retired_local_volumes.awaited_agents(),
+                parts.move_offers.awaited_agents(),
+                failover_agent_ids,
             )
             self._match_offers(requirements, awaited_agent_ids, now)
         self._follow_up(countdown.needs, now)
@@ -348,10 +356,10 @@ class Core:
         """Use offers only to release resources, follow up, and advance the uninstall."""
         parts = self._parts
         self._is_catching_up = False  # no decisions on instances are made any more
-        parts.freshness.silence_counted(now)
-        parts.instance_waits.nobody_waits()
+        parts.freshness.end_wait_if_reconciled(now)
+        parts.instance_waits.end_all_waits()
         parts.move_runner.step(self._session.subscribed_at, now)
-        parts.uninstall.on_offers(parts.offers.values(), now)
+        parts.uninstall.on_offers(parts.offers.current_group(), now)
         self._match_offers((), parts.uninstall.awaited_agent_ids(), now)
         self._follow_up(parts.uninstall.offer_needs(), now)
         # Reservations that no record explains are not released. The uninstall reports them.
@@ -374,7 +382,7 @@ class Core:
             return False
 
         if self._recover_failed_instances(now):
-            parts.offer_demand.sweep(now)
+            parts.offer_demand.request_all_offers(now)
             if not self._catch_up(now):
                 return False
         self._log_update_failure()
@@ -385,15 +393,15 @@ class Core:
             return False
 
         # Each plan takes its next action: it stops an instance, or requires an offer, or waits.
-        for name, result in parts.coordinator.moves(now).items():
-            parts.instance_waits.note(name, result, now)
+        for name, result in parts.coordinator.next_actions(now).items():
+            parts.instance_waits.record_decision(name, result, now)
         # If a server has just been stopped for a backup, store the deadline with the stop.
-        parts.schedule.observe(now)
+        parts.backup_schedule.update_tries(now)
 
-        status_is_outdated = parts.freshness.is_missing(now)
+        status_is_outdated = parts.freshness.is_stale(now)
         if not status_is_outdated:
-            parts.inverse_offers.answer(parts.unreachable.silent, now)
-        return not parts.coordinator.queue.undecided
+            parts.inverse_offers.answer_queued(parts.unreachable_agents.silent_ids, now)
+        return not parts.coordinator.queue.has_undecided
 
     def _catch_up(self, now: float) -> bool:
         """Process a slice of the changed records. Return whether all changes are processed.
@@ -402,31 +410,33 @@ class Core:
         """
         parts = self._parts
         # Instances count as down on agents in maintenance, and on agents without any status.
-        unavailable_agent_ids = parts.inverse_offers.going(now) | parts.unreachable.silent
-        parts.freshness.silence_counted(now)
-        has_given_up_reservation = parts.coordinator.update(unavailable_agent_ids, now)
+        unavailable_agent_ids = (
+            parts.inverse_offers.update_serviced_agents(now) | parts.unreachable_agents.silent_ids
+        )
+        parts.freshness.end_wait_if_reconciled(now)
+        has_given_up_reservation = parts.coordinator.process_changes(unavailable_agent_ids, now)
         if has_given_up_reservation:
-            parts.offer_demand.sweep(now)
-        self._is_catching_up = parts.coordinator.behind
+            parts.offer_demand.request_all_offers(now)
+        self._is_catching_up = parts.coordinator.is_catching_up
         if self._is_catching_up:
-            parts.recovery.assessment.prepare()
+            parts.recovery.assessment.catch_up()
         return not self._is_catching_up
 
     def _advance_operations(self, now: float) -> None:
         """Advance the long operations: switchovers, renewals, growth, adoption, moves, backups."""
         parts = self._parts
         session = self._session
-        parts.gate.leaders.step(parts.gate.reconciled, now)
+        parts.gate.leaders.step(parts.gate.is_reconciled, now)
         if session.connected:
             parts.certificate_renewal.step(now)
             parts.volume_growth.step(now)
-            parts.adoption_runner.step(parts.offers.values(), now)
+            parts.adoption_runner.step(parts.offers.current_group(), now)
         give_way_to_restores(self.ledger, now)  # ends backups that could prune a needed backup
-        an_attach_has_failed = parts.storage.prepare(now)
+        an_attach_has_failed = parts.storage.handle_attach_failures(now)
         if an_attach_has_failed:
-            parts.offer_demand.sweep(now)
+            parts.offer_demand.request_all_offers(now)
         parts.move_runner.step(session.subscribed_at, now)
-        parts.outbox.send(*parts.schedule.step(session.connected, now))
+        parts.outbox.send(*parts.backup_schedule.step(session.connected, now))
 
     def _recover_failed_instances(self, now: float) -> bool:
         """Replace or fail over the failed instances that are due. Return whether there were any."""
@@ -436,15 +446,17 @@ class Core:
         has_unread_events = parts.freshness.backlog_since is not None
         listening_since = None if has_unread_events else self._session.subscribed_at
         # Recovery takes smaller slices while other instances wait for their decision.
-        parts.recovery.assessment.gives_way = parts.coordinator.queue.undecided
-        return bool(parts.recovery.act(listening_since, parts.reconciler.awaits, now))
+        parts.recovery.assessment.yields_to_starts = parts.coordinator.queue.has_undecided
+        return bool(
+            parts.recovery.carry_out_due(listening_since, parts.reconciler.awaits_answer, now)
+        )
 
     def _log_update_failure(self) -> None:
         """Log when an update stops because it makes an instance fail, and when it continues."""
         parts = self._parts
-        failure = min(parts.gate.failing.values(), default=None)
+        failure = min(parts.gate.update_failures.values(), default=None)
         if failure and not self._update_is_failing:
-            parts.outbox.log(stopped_words(failure), warning=True)
+            parts.outbox.log(describe_stopped_update(failure), warning=True)
         elif self._update_is_failing and not failure:
             parts.outbox.log(
                 "the instances that failed after the update are ready again; the update continues"
@@ -454,11 +466,11 @@ class Core:
     def _record_plan_progress(self, now: float) -> None:
         """Store the completed plan steps, and log when the deployment becomes complete."""
         parts = self._parts
-        has_become_deployed = parts.coordinator.note_progress(parts.definition_errors)
+        has_become_deployed = parts.coordinator.store_progress(parts.definition_errors)
         if has_become_deployed:
             parts.outbox.log("the service is deployed")
             # Store that backups are due from now on, so that the next scheduler knows it, too.
-            parts.schedule.sum_up(now)
+            parts.backup_schedule.summarize(now)
 
     # -- stage 3, match -------------------------------------------------------------------------
 
@@ -467,12 +479,12 @@ class Core:
         parts = self._parts
         # A new scheduler first waits until Mesos has shown the tasks and volumes that outdated
         # records may lack. A task that joins a running executor need not wait for the volumes.
-        joins_executor = (requirement.join for requirement in requirements)
+        joins_executor = (requirement.joins_executor for requirement in requirements)
         if not self.ledger.observed.unrecorded.may_start(joins_executor, now):
             return False
         if parts.failover_countdown.keeps_offers:
             return False
-        return not parts.relabelling.holds_offers(now)
+        return not parts.relabelling.relabel_and_hold_offers(now)
 
     def _match_offers(
         self, requirements: Collection[Requirement], awaited_agent_ids: Iterable[str], now: float
@@ -483,46 +495,48 @@ class Core:
         for a short time.
         """
         parts = self._parts
-        offers = tuple(parts.offers.values())
+        offers = tuple(parts.offers.current_group())
         if not offers:
-            self.unfinished |= parts.offers.more
+            self.has_unfinished_work |= parts.offers.has_waiting
             return
-        parts.offer_demand.offered(now)
+        parts.offer_demand.on_offers(now)
         self._matching_work = len(offers)
         # Moves of data to other agents also wait for the search for unrecorded volumes.
-        may_serve_moves = bool(self.ledger.moves) and self.ledger.observed.unrecorded.settled(now)
-        use_for_moves = parts.move_offers.use if may_serve_moves else None
+        may_serve_moves = bool(
+            self.ledger.moves
+        ) and self.ledger.observed.unrecorded.is_search_complete(now)
+        use_for_moves = parts.move_offers.use_offers if may_serve_moves else None
         parts.evaluator.other_work = parts.coordinator.queue.work
-        evaluation = parts.evaluator.use(
+        evaluation = parts.evaluator.use_offers(
             offers,
             requirements,
             self._session.home_region,
             now,
             awaited_agent_ids,
             use_for_moves,
-            beside=parts.offers.beside,
+            context=parts.offers.context,
         )
 
         self._matching_work += evaluation.work
-        parts.offers.drop(evaluation.answered)
-        self.unfinished |= bool(parts.offers)
-        parts.outbox.count("offers.processed", len(evaluation.answered))
-        parts.unreachable.seen(offers)
-        parts.instance_waits.refused(evaluation.refusals)
+        parts.offers.drop(evaluation.answered_ids)
+        self.has_unfinished_work |= bool(parts.offers)
+        parts.outbox.count("offers.processed", len(evaluation.answered_ids))
+        parts.unreachable_agents.detect_new_agent_ids(offers)
+        parts.instance_waits.record_refusals(evaluation.refusals)
         for name in evaluation.started:
-            parts.coordinator.started(name)
-            parts.instance_waits.goes_on(name)
-        if evaluation.ask:
+            parts.coordinator.on_launched(name)
+            parts.instance_waits.end_wait(name)
+        if evaluation.tasks_to_reconcile:
             # The offers show that these tasks cannot be running. Reconcile them.
-            parts.tasks.ask(evaluation.ask, now)
-        parts.outbox.send(*evaluation.calls, *map(Log, evaluation.decisions))
+            parts.tasks.reconcile(evaluation.tasks_to_reconcile, now)
+        parts.outbox.send(*evaluation.calls, *map(Log, evaluation.log_lines))
 
     # -- stage 4, follow up ---------------------------------------------------------------------
 
     def _follow_up(self, extra_needs: Collection[str], now: float) -> None:
         """Repeat unanswered kills and reconciliations, and revive or suppress offers."""
         if self._session.connected:
-            self.unfinished |= self._parts.tasks.follow_up(now)
+            self.has_unfinished_work |= self._parts.tasks.follow_up(now)
             self._update_offer_demand(extra_needs, now)
 
     def _update_offer_demand(self, extra_needs: Collection[str], now: float) -> None:
@@ -534,22 +548,22 @@ class Core:
         """
         parts = self._parts
         ledger = self.ledger
-        instances_wait = parts.offer_demand.instances_wait
+        instances_wait = parts.offer_demand.has_waiting_instances
         needs = self._collect_needs(extra_needs, instances_wait, now)
 
         # Failovers, and moves of replicated volumes, take seconds. They may revive more often.
         is_urgent_by_need = dict.fromkeys(needs, False)
         is_urgent_by_need |= dict.fromkeys(parts.failover_countdown.needs, True)
         is_urgent_by_need |= dict.fromkeys(
-            parts.move_offers.needs(now), self._is_moving_replicated_volumes()
+            parts.move_offers.offer_needs(now), self._is_moving_replicated_volumes()
         )
-        has_leftovers = bool(ledger.retired or ledger.intents or parts.duplicates.known)
+        has_leftovers = bool(ledger.retired or ledger.destroy_intents or parts.duplicates.by_id)
         any_instance_is_down = bool(parts.gate.down.names)
-        parts.offer_demand.update(
+        parts.offer_demand.revive_or_suppress(
             is_urgent_by_need, has_leftovers, now, expects_more=any_instance_is_down
         )
         # A quota may be the reason why no offer fits.
-        parts.quotas.ask(instances_wait or bool(parts.headroom.waiting), now)
+        parts.quotas.request_if_due(instances_wait or bool(parts.headroom.waiting), now)
 
     def _collect_needs(
         self, extra_needs: Collection[str], instances_wait: bool, now: float
@@ -557,14 +571,16 @@ class Core:
         """Return `extra_needs` and the needs of the checks that learn something from offers."""
         parts = self._parts
         target_id = self.ledger.target_id
-        needs = {*extra_needs, *parts.unmounts.needs(parts.coordinator.waits_for_writers)}
+        needs = {*extra_needs, *parts.unmounts.offer_needs(parts.coordinator.waits_for_writers)}
         needs |= {f"room for {name} as of {target_id}" for name in parts.headroom.waiting}
-        needs |= {f"who has what was on {agent_id}" for agent_id in parts.unreachable.silent}
-        answer_count = parts.agent_inspections.answers
+        needs |= {
+            f"who has what was on {agent_id}" for agent_id in parts.unreachable_agents.silent_ids
+        }
+        answer_count = parts.agent_inspections.answer_count
         if instances_wait and answer_count:
             needs.add(f"{answer_count} agents have answered what they support")
-        needs.update(parts.duplicates.needs(now))
-        if parts.evaluator.unexpected.looks_again(now):
+        needs.update(parts.duplicates.offer_needs(now))
+        if parts.evaluator.unexpected.needs_offers(now):
             needs.add("a second look at what is left behind")
         return needs
 

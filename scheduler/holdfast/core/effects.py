@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from holdfast.agent.ceph.rules.requests import Request
-from holdfast.core.errors import Outcome
+from holdfast.core.errors import CommandOutcome
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.extra_model import SwitchoverSpec
 from holdfast.service.model import Fault
@@ -120,7 +120,7 @@ class TellExecutor:
 
     agent_id: str
     executor_id: str
-    order: Order
+    instruction: Order
     """What the executor must do for the drill."""
 
 
@@ -226,7 +226,7 @@ class Relabel:
 
 
 @dataclass(frozen=True, slots=True)
-class Deed:
+class OldSchedulerAction:
     """An action during an adoption, in which Holdfast takes over from dcos-commons or Marathon.
 
     The default values do nothing.
@@ -255,7 +255,7 @@ class AskOldScheduler:
     """The URL of the old service."""
     agents: tuple[str, ...]
     """The ids of the agents whose state is read."""
-    deed: Deed
+    action: OldSchedulerAction
     """The action, which runs first."""
 
 
@@ -273,9 +273,9 @@ class ReadFetchError:
     task_id: str
     agent_id: str
     framework_id: str
-    executors: str
+    executor_id_prefix: str
     """The prefix of the executor ids of all launches of the instance."""
-    failed: str | None = None
+    failed_executor_id: str | None = None
     """The executor id of the failed launch, which may no longer be the latest launch."""
     ended_at: float | None = None
     """None asks why the agent could not fetch the task's files. The time of the failure asks
@@ -379,7 +379,7 @@ class Reply:
 
     id: str
     """The id of the command."""
-    outcome: Outcome
+    outcome: CommandOutcome
     body: Mapping[str, Any]
     """The JSON body of the API's response."""
 
@@ -419,7 +419,7 @@ class Journalled:
 
 # -- groups of effects --------------------------------------------------------------------------
 
-Worded = (
+SelfContainedCall = (
     Accept
     | Decline
     | AcceptInverse
@@ -433,7 +433,7 @@ Worded = (
 )
 """A call whose fields have the complete content of its message."""
 
-Call = Worded | UpdateFramework
+Call = SelfContainedCall | UpdateFramework
 """Any call to the master, except an acknowledgement."""
 
 CALL_TYPES = (
@@ -453,10 +453,10 @@ CALL_TYPES = (
 
 Ack = Acknowledge | AcknowledgeOperation
 
-DrillOrder = BeginFault | UndoFault | EndScheduler
+DrillEffect = BeginFault | UndoFault | EndScheduler
 """An effect that the scheduler's process carries out for a drill."""
 
-Question = (
+ExternalRequest = (
     InspectAgent
     | AskDisruption
     | AskStorage
@@ -465,20 +465,29 @@ Question = (
     | AskOldScheduler
     | ReadFetchError
     | RunSwitchover
-    | DrillOrder
+    | DrillEffect
 )
 """Any request. The engine passes it on, and does not wait for the response."""
 
-KeyOrder = KeepKey | DropKey
+KeyEffect = KeepKey | DropKey
 """An effect on the key of an encrypted volume."""
 
 Effect = (
-    Write | Wipe | Call | Ack | Question | RotateAuthority | KeyOrder | Reply | Log | Journalled
+    Write
+    | Wipe
+    | Call
+    | Ack
+    | ExternalRequest
+    | RotateAuthority
+    | KeyEffect
+    | Reply
+    | Log
+    | Journalled
 )
 """Any output of a step."""
 
 
-def launched_tasks(call: Call) -> list[str]:
+def launched_task_ids(call: Call) -> list[str]:
     """Return the ids of the tasks that the call launches. Only an ACCEPT launches any."""
     if not isinstance(call, Accept):
         return []

@@ -8,7 +8,7 @@ from enum import Enum, auto
 from typing import ClassVar
 
 
-class Outcome(Enum):
+class CommandOutcome(Enum):
     """How a command has ended."""
 
     DONE = auto()
@@ -26,29 +26,29 @@ class Outcome(Enum):
 class CommandRefused(Exception):
     """The base class of all refusals. The exception's message is the reply to the operator."""
 
-    outcome: ClassVar[Outcome]
+    outcome: ClassVar[CommandOutcome]
     """The outcome of the reply. Each subclass sets it."""
 
 
 class Invalid(CommandRefused):
     """A refusal because the command is malformed."""
 
-    outcome = Outcome.INVALID
+    outcome = CommandOutcome.INVALID
 
 
 class NotFound(CommandRefused):
     """A refusal because the command names something that does not exist."""
 
-    outcome = Outcome.NOT_FOUND
+    outcome = CommandOutcome.NOT_FOUND
 
 
 class Conflict(CommandRefused):
     """A refusal because the state of the service does not allow the command."""
 
-    outcome = Outcome.CONFLICT
+    outcome = CommandOutcome.CONFLICT
 
 
-class NotYet(Conflict):
+class NotYetPossible(Conflict):
     """A refusal because the command cannot wait any longer. It may succeed if it is repeated."""
 
     def __init__(self, text: str, waits_for: str) -> None:

@@ -11,16 +11,21 @@ otherwise never see the reservations or the free resources that the event has ma
 from dataclasses import replace
 
 from holdfast.core import events as ev
-from holdfast.core.effects import Accept, Decline, Reconcile, Revive, Suppress, launched_tasks
+from holdfast.core.effects import Accept, Decline, Reconcile, Revive, Suppress, launched_task_ids
 from holdfast.core.offers.batch import OfferBatch
 from holdfast.core.offers.versioned_keys import keys_too_new
-from holdfast.core.orders import DefineService
+from holdfast.core.operator_commands import DefineService
 from holdfast.core.parts import CoreParts, MesosSession
 from holdfast.core.records.policy import PolicyInForce
 from holdfast.core.shortage import Shortage
-from holdfast.core.tasks.reports import note_checks, note_stamps, note_status, note_volumes
-from holdfast.core.tasks.status import operation_acknowledged
-from holdfast.core.tasks.unsettled import live_tasks_on, unsettled_on
+from holdfast.core.tasks.reports import (
+    process_reported_stamps,
+    update_check_evidence,
+    update_evidence_from_status,
+    update_volume_evidence,
+)
+from holdfast.core.tasks.status import acknowledge_operation
+from holdfast.core.tasks.to_reconcile import live_tasks_on, tasks_to_reconcile_on
 from holdfast.mesos.messages import Offer, TaskState, TaskStatus
 from holdfast.mesos.parse import parse_version
 
@@ -47,13 +52,13 @@ class EventHandlers:
             case ev.OfferRescinded(offer_id):
                 parts.offers.drop([offer_id])
             case ev.InverseOffersReceived(offers):
-                parts.inverse_offers.asked(offers, now)
+                parts.inverse_offers.on_inverse_offers(offers, now)
             case ev.InverseOfferRescinded(offer_id):
-                parts.inverse_offers.rescinded(offer_id)
+                parts.inverse_offers.on_rescinded(offer_id)
             case ev.StatusReceived(status):
                 self._on_status_update(status, now)
             case ev.OperationStatusReceived(status):
-                parts.outbox.send(*operation_acknowledged(status))
+                parts.outbox.send(*acknowledge_operation(status))
             case ev.AgentFailed():
                 self._on_agent_or_executor_failed(event, now)
             case ev.CallFailed():
@@ -61,49 +66,49 @@ class EventHandlers:
 
             # Responses to the core's requests.
             case ev.AgentInspected():
-                parts.agent_inspections.answered(event, now)
+                parts.agent_inspections.on_agent_inspected(event, now)
             case ev.RelabelAnswered():
-                parts.relabelling.answered(event)
-            case ev.Surveyed():
-                parts.adoption_runner.answered(event)
-            case ev.QuotasTold():
-                parts.quotas.told(event)
+                parts.relabelling.on_relabel_response(event)
+            case ev.OldSchedulerSurveyed():
+                parts.adoption_runner.on_survey(event)
+            case ev.QuotasReceived():
+                parts.quotas.on_quotas_received(event)
             case ev.FetchErrorRead():
-                parts.tasks.fetch_failed(event)
+                parts.tasks.on_fetch_error_read(event)
             case ev.DisruptionAnswered():
-                parts.gate.checks.answered(event, now)
+                parts.gate.disruption_checks.on_answer(event, now)
             case ev.SwitchoverEnded():
-                parts.gate.leaders.switchovers.ended(event, now)
+                parts.gate.leaders.switchovers.on_command_ended(event, now)
             case ev.StorageAnswered():
-                parts.storage.answered(event, now)
+                parts.storage.on_response(event, now)
 
             # Reports of executors.
             case ev.ProgressReported(task_id, progress):
-                parts.progress_reports.note(task_id, progress, now)
+                parts.progress_reports.on_progress(task_id, progress, now)
             case ev.VolumesMeasured():
-                note_volumes(self._ledger, event, now)
+                update_volume_evidence(self._ledger, event, now)
                 # A stamp is an id and a counter in a volume. It reveals a wrong or older directory.
-                parts.outbox.send(*note_stamps(self._ledger, event, now))
+                parts.outbox.send(*process_reported_stamps(self._ledger, event, now))
             case ev.ChecksReported(checks_by_task):
-                note_checks(self._ledger, checks_by_task, now)
+                update_check_evidence(self._ledger, checks_by_task, now)
 
             # Changes that the scheduler's process has noticed by itself.
             case ev.ShortageChanged(shortage):
                 self._on_shortage_changed(shortage, now)
             case ev.AgentsDeactivated(deactivated_since):
-                parts.coordinator.set_deactivated(deactivated_since)
+                parts.coordinator.set_deactivated_agents(deactivated_since)
             case ev.AgentsJoined(agents_by_resource_id):
                 # A duplicate is a reservation of the service on another host than the recorded one.
-                if parts.duplicates.is_any_among(agents_by_resource_id):
-                    parts.offer_demand.sweep(now)
+                if parts.duplicates.has_duplicate_among(agents_by_resource_id):
+                    parts.offer_demand.request_all_offers(now)
             case ev.RepositoriesChecked():
-                parts.outbox.send(*parts.repository_problems.take(event, now))
-                parts.schedule.take(event.seen)
+                parts.outbox.send(*parts.repository_problems.on_repositories_checked(event, now))
+                parts.backup_schedule.on_backups_searched(event.newest_backups)
             case ev.PolicyRead(policy):
                 self._on_policy_read(policy, now)
             case ev.Backlog(since, until):
-                parts.freshness.was_behind(since, until, now)
-                parts.readiness.was_behind(since, until)
+                parts.freshness.on_backlog(since, until, now)
+                parts.readiness.on_backlog(since, until)
             case ev.Tick():
                 pass
 
@@ -120,22 +125,22 @@ class EventHandlers:
         session.subscribed_at = now
         session.connection_changed_at = now
         session.home_region = event.master.region
-        parts.freshness.subscribed()
-        parts.readiness.subscribed(now)
-        ledger.observed.evidence = ledger.observed.evidence.subscribed(now)
+        parts.freshness.on_subscribed()
+        parts.readiness.on_subscribed(now)
+        ledger.observed.evidence = ledger.observed.evidence.after_subscription(now)
 
         parts.offers.clear()
-        parts.inverse_offers.disconnected()
+        parts.inverse_offers.on_disconnected()
         parts.failed_calls.clear()
-        parts.evaluator.unexpected.releases.clear()
+        parts.evaluator.unexpected.release_guard.clear()
         parts.duplicates.clear()
 
         master_version = parse_version(event.master.version)
         ledger.observed.master_version = master_version
-        parts.offer_demand.subscribed(parts.offer_demand.suppressed)
-        ledger.framework = ledger.framework.renewed(event.framework_id)
-        parts.tasks.subscribed(now)
-        parts.offer_demand.sweep(now)
+        parts.offer_demand.on_subscribed(parts.offer_demand.suppressed)
+        ledger.framework = ledger.framework.with_current(event.framework_id)
+        parts.tasks.on_subscribed(now)
+        parts.offer_demand.request_all_offers(now)
         parts.uninstall.on_subscribed(now)
         parts.outbox.log(f"subscribed to {event.master.url} as {event.framework_id}; reconciling")
         for problem in keys_too_new(ledger.service, master_version):
@@ -150,14 +155,14 @@ class EventHandlers:
             session.connection_changed_at = now
         session.connected = False
         session.subscribed_at = None
-        parts.tasks.disconnected()
-        parts.freshness.disconnected()
-        if observed.unrecorded.asks:
+        parts.tasks.on_disconnected()
+        parts.freshness.on_disconnected()
+        if observed.unrecorded.awaits_reconciliation:
             # The first implicit reconciliation was not complete, and its answers may be lost.
-            observed.unrecorded.ask_anew()
-        observed.evidence = observed.evidence.disconnected()
+            observed.unrecorded.renew_sentinel()
+        observed.evidence = observed.evidence.after_disconnection()
         parts.offers.clear()
-        parts.inverse_offers.disconnected()
+        parts.inverse_offers.on_disconnected()
         parts.failed_calls.clear()
         parts.uninstall.on_disconnected()
         if not parts.uninstall.done:  # after an uninstall the master closes the stream on request
@@ -171,19 +176,19 @@ class EventHandlers:
         arrival_times = (now, parts.freshness.backlog_since, held_since)
         earliest_arrival = min(time for time in arrival_times if time is not None)
         # Hide reservations that the records place on another host, so that nothing starts on them.
-        batch = parts.duplicates.screen(OfferBatch.of(offers), now)
+        batch = parts.duplicates.remove_from_offers(OfferBatch.of(offers), now)
         parts.offers.add(batch, earliest_arrival)
-        parts.unreachable.offered(batch, now)
-        parts.inverse_offers.seen(offers, now)
+        parts.unreachable_agents.on_offers(batch, now)
+        parts.inverse_offers.on_offers(offers, now)
 
     def _on_status_update(self, status: TaskStatus, now: float) -> None:
         """Record the task's state, and what the update implies about its checks and its agent."""
         parts = self._parts
         # The master's "I do not know this task" is not trusted while the launch may still arrive.
-        is_trusted = parts.tasks.heard(status, now)
+        is_trusted = parts.tasks.on_status_update(status, now)
         if is_trusted:
-            note_status(self._ledger, status, now)
-            parts.unreachable.heard(status, now)
+            update_evidence_from_status(self._ledger, status, now)
+            parts.unreachable_agents.on_status_update(status, now)
             parts.uninstall.on_status_update(status, now)
 
     def _on_agent_or_executor_failed(self, event: ev.AgentFailed, now: float) -> None:
@@ -192,18 +197,18 @@ class EventHandlers:
         agent_id = event.agent_id
         is_agent_lost = event.executor_id is None
         if is_agent_lost:
-            parts.unreachable.failed(agent_id, now)
+            parts.unreachable_agents.on_agent_failed(agent_id, now)
             parts.agent_inspections.forget(agent_id)
-            parts.duplicates.agent_lost(agent_id)
-        parts.unmounts.executor_exited(event)
-        parts.evaluator.unexpected.executor_exited(event.executor_id)
+            parts.duplicates.on_agent_lost(agent_id)
+        parts.unmounts.on_executor_exited(event)
+        parts.evaluator.unexpected.on_executor_exited(event.executor_id)
         parts.uninstall.on_agent_failed(agent_id)
         if is_agent_lost:
             # This includes stopped instances: only an answer shows that their agent is marked gone.
-            task_ids = unsettled_on(self._ledger, agent_id)
+            task_ids = tasks_to_reconcile_on(self._ledger, agent_id)
         else:
             task_ids = live_tasks_on(self._ledger, agent_id)
-        parts.tasks.ask(task_ids, now)
+        parts.tasks.reconcile(task_ids, now)
 
     def _on_call_failed(self, event: ev.CallFailed, now: float) -> None:
         """Undo or repeat a call to the master that has failed.
@@ -219,33 +224,33 @@ class EventHandlers:
 
         possibly_launched_ids: tuple[str, ...] = ()
         if event.sent:
-            possibly_launched_ids = tuple(launched_tasks(call))
+            possibly_launched_ids = tuple(launched_task_ids(call))
         else:
-            for task_id in launched_tasks(call):
+            for task_id in launched_task_ids(call):
                 message = f"the launch was not sent: {event.reason}"
                 self._on_status_update(TaskStatus(task_id, TaskState.DROPPED, message=message), now)
 
         if isinstance(call, Accept):
             # The UNRESERVE and DESTROY operations of the call may be sent again.
-            parts.evaluator.unexpected.releases.clear()
+            parts.evaluator.unexpected.release_guard.clear()
         if isinstance(call, Accept | Decline):
-            parts.failed_calls.failed(call, possibly_launched_ids, now)
-        parts.inverse_offers.failed(call)
+            parts.failed_calls.on_call_failed(call, possibly_launched_ids, now)
+        parts.inverse_offers.on_call_failed(call)
         if isinstance(call, Reconcile):
             self._on_reconcile_failed(call, now)
         if isinstance(call, Suppress | Revive):
             # The call may or may not have arrived. Send the current demand again.
-            parts.offer_demand.subscribed(suppressed=False)
+            parts.offer_demand.on_subscribed(suppressed=False)
 
     def _on_reconcile_failed(self, call: Reconcile, now: float) -> None:
         """Reconcile again. Restart the search for unrecorded tasks if it depends on the call."""
         reconciler = self._parts.reconciler
         unrecorded = self._ledger.observed.unrecorded
-        reconciler.unsent()
+        reconciler.on_call_failed()
         is_implicit = not call.tasks
-        if is_implicit and unrecorded.asks:
-            unrecorded.ask_anew()
-            reconciler.repeat_round(now)
+        if is_implicit and unrecorded.awaits_reconciliation:
+            unrecorded.renew_sentinel()
+            reconciler.repeat_round_soon(now)
 
     def _on_shortage_changed(self, shortage: Shortage, now: float) -> None:
         """Record which secrets, keys and certificates the scheduler cannot deliver to tasks."""
@@ -266,5 +271,5 @@ class EventHandlers:
         if previous_policy.site != policy.site:
             ledger.observed.policy_changed = now
             for name in ledger.instance_names():
-                ledger.changes.look_again(name)
-            self._parts.offer_demand.sweep(now)
+                ledger.changes.mark_changed(name)
+            self._parts.offer_demand.request_all_offers(now)

@@ -15,13 +15,13 @@ from dataclasses import dataclass, field
 from holdfast.agent.ceph.rules.faults import Fault
 from holdfast.agent.ceph.rules.state import ImageState, StorageState
 from holdfast.core.effects import Call
-from holdfast.core.orders import Command, DefineService
-from holdfast.core.records.backups import BackupOf, Seen
+from holdfast.core.operator_commands import Command, DefineService
+from holdfast.core.records.backups import BackupSearchResult, BackupSubject
 from holdfast.core.records.drill_site import DrillSite
 from holdfast.core.records.policy import PolicyInForce
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.core.records.survey import Survey
-from holdfast.core.roles.election import Answer
+from holdfast.core.roles.election import RoleAnswer
 from holdfast.core.shortage import Shortage
 from holdfast.mesos.messages import (
     AgentFeatures,
@@ -181,7 +181,7 @@ class RoleAnswered:
     service: str
     endpoint: str
     """The name of an endpoint with a `role` in svc.yml, such as that of a database's primary."""
-    answer: Answer
+    answer: RoleAnswer
 
 
 @dataclass(frozen=True, slots=True)
@@ -192,7 +192,7 @@ class SwitchoverEnded:
     service: str
     failure: str = ""
     """How the shell command has failed. "" after a success."""
-    said: str = ""
+    last_output_line: str = ""
     """The last line of the shell command's output."""
 
 
@@ -208,7 +208,7 @@ class RelabelAnswered:
 
 
 @dataclass(frozen=True, slots=True)
-class Surveyed:
+class OldSchedulerSurveyed:
     """The response to `AskOldScheduler`, while tasks of dcos-commons or Marathon are adopted."""
 
     id: str
@@ -220,7 +220,7 @@ class Surveyed:
 
 
 @dataclass(frozen=True, slots=True)
-class QuotasTold:
+class QuotasReceived:
     """The response to `AskQuotas`."""
 
     quotas: Mapping[str, Quota]
@@ -290,12 +290,12 @@ class FaultCommandEnded:
     """True for the command that undoes the fault, False for the command that causes it."""
     failure: str = ""
     """How the command has failed, with the last line of its output. "" after a success."""
-    ago: float = 0.0
+    seconds_ago: float = 0.0
     """How many seconds ago the command has ended."""
 
 
 @dataclass(frozen=True, slots=True)
-class DrillTold:
+class DrillNotificationAccepted:
     """A receiver of notifications has accepted the notification about a drill's failure."""
 
     id: str
@@ -311,7 +311,7 @@ class DrillSiteChanged:
     site: DrillSite
 
 
-DrillEvent = DrillReported | FaultCommandEnded | DrillTold | DrillSiteChanged
+DrillEvent = DrillReported | FaultCommandEnded | DrillNotificationAccepted | DrillSiteChanged
 
 
 # -- changes that the scheduler's process has noticed by itself ---------------------------------
@@ -332,7 +332,7 @@ class AgentsJoined:
     A service that suppresses offers would not learn of these reservations without this event.
     """
 
-    reserved: Mapping[str, tuple[str, ...]]
+    agents_by_resource_id: Mapping[str, tuple[str, ...]]
     """For the `resource_id` label of each reservation, the ids of the agents that have it."""
 
 
@@ -356,13 +356,13 @@ class RepositoriesChecked:
     """The result of the periodic check of a service's backup repositories."""
 
     service: str
-    troubles: Mapping[str, str]
+    problems: Mapping[str, str]
     """A message for each repository that has a problem, by repository name."""
-    changing: tuple[str, ...] = ()
+    changing_passwords: tuple[str, ...] = ()
     """The repositories whose password is being changed."""
-    doubts: Mapping[str, str] = field(default_factory=dict)
+    env_file_warnings: Mapping[str, str] = field(default_factory=dict)
     """A warning for each repository that works, but has a questionable `env-file`."""
-    seen: Mapping[BackupOf, Seen] = field(default_factory=dict)
+    newest_backups: Mapping[BackupSubject, BackupSearchResult] = field(default_factory=dict)
     """For each recorded last good backup, the newest backup that the repositories really have."""
     disks: Mapping[str, tuple[int, int]] = field(default_factory=dict)
     """The (used, free) bytes on the disk of each repository that is a directory."""
@@ -419,9 +419,9 @@ Event = (
     | RoleAnswered
     | SwitchoverEnded
     | DrillEvent
-    | QuotasTold
+    | QuotasReceived
     | RelabelAnswered
-    | Surveyed
+    | OldSchedulerSurveyed
     | AgentsDeactivated
     | AgentsJoined
     | ProgressReported

@@ -13,7 +13,7 @@ from dataclasses import replace
 from typing import Any
 
 from holdfast.core.launch.inputs import Launch
-from holdfast.core.launch.task_info import described
+from holdfast.core.launch.task_info import task_infos_with_data
 from holdfast.core.placement.difference import ReservedResources
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.reservations import Port, Reservation
@@ -56,13 +56,13 @@ def task_info(view: View, pod: Pod, reservation: Reservation, task: Task) -> Jso
         identity=pod_config_id(running_part(pod_spec)),
         pod=replace(pod, reservation=reservation_at_launch),
         tasks=(task_spec,),
-        holding=_resource_templates(pod),
+        reserved_resources=_resource_templates(pod),
         peers="",
         parameters=dict.fromkeys(_plan_parameters(view, task), NOT_SHOWN),
         paused=frozenset({task.name} if task.paused else ()),
     )
     # The launch has one task, so there is one pair of a TaskInfo and the data for the executor.
-    ((info, executor_data),) = described(launch, view.settings)
+    ((info, executor_data),) = task_infos_with_data(launch, view.launch_settings)
 
     environment = {
         name: value for name, value in executor_data.environment.items() if name != _PEERS_VARIABLE
@@ -85,8 +85,8 @@ def _plan_parameters(view: View, task: Task) -> Mapping[str, str]:
 
     Only the latest run of a plan is recorded, so the result is empty after a later run.
     """
-    for overrides in view.orders.values():
-        if task.run == overrides.run_id:
+    for overrides in view.plan_overrides.values():
+        if task.plan_run == overrides.run_id:
             return overrides.parameters
     return {}
 
@@ -127,7 +127,7 @@ def task_status(pod: Pod, task: Task) -> Json:
     return status
 
 
-def shown_message(message: Json) -> Json:
+def in_dcos_commons_format(message: Json) -> Json:
     """Return a Mesos message in the format of dcos-commons, without values that seem secret.
 
     That format is the JSON of Mesos' older API, with keys such as `slaveId` for `agent_id`.

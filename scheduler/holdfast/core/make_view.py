@@ -14,22 +14,22 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import cache, partial
 
-from holdfast.core.moves.target import barred_moves
+from holdfast.core.moves.target import forbidden_moves
 from holdfast.core.offers.quotas import QuotaLimits
 from holdfast.core.parts import CoreParts, MesosSession
-from holdfast.core.plans.derive import deploy_spec, takes_turns
+from holdfast.core.plans.derive import deploy_spec, has_serial_strategy
 from holdfast.core.plans.explain import (
     AbsentAgents,
     Explanation,
-    InTurn,
+    ExplanationsWithPlanTurns,
     LazyPlans,
-    Reasons,
-    first_down,
+    WaitReasons,
+    describe_down_instances,
 )
 from holdfast.core.progress.last_copy import LastCopy, last_copies
 from holdfast.core.records.plan import Plan
 from holdfast.core.uninstall_plan import UninstallProgress
-from holdfast.core.view import Link, Upkeep, View
+from holdfast.core.view import MaintenanceState, MesosLink, View
 from holdfast.core.volumes.in_the_way import how_to_make_room
 
 
@@ -39,26 +39,29 @@ def make_view(parts: CoreParts, session: MesosSession, now: float) -> View:
     build_view = _view_builder(parts, session, now)
     if parts.uninstall.begun:
         progress = UninstallProgress(ledger, parts.uninstall, now)
-        return build_view(plans=(progress.plan(),), uninstall_blocked=progress.blockers())
+        return build_view(plans=(progress.plan(),), uninstall_blockers=progress.blockers())
 
     plans, explanations = _lazy_plans_and_explanations(parts, build_view, now)
     backup_findings = (
-        *parts.schedule.findings,
+        *parts.backup_schedule.findings,
         *parts.repository_problems.findings(ledger.service),
     )
-    checked_at = parts.repository_problems.checked if parts.has_backup_repositories else None
+    checked_at = parts.repository_problems.checked_at if parts.has_backup_repositories else None
     return build_view(
         plans=plans,
         explanations=explanations,
-        verdicts=parts.recovery.verdicts,
+        recovery_decisions=parts.recovery.decisions,
         disaster=parts.recovery.assessment.disaster,
-        starting=parts.instance_waits.starting(),
-        growth=parts.volume_growth.proposed,
-        findings=backup_findings,
-        triggers=ledger.triggers,
-        plan_waits=parts.trigger_runner.waits,
-        repositories_checked=checked_at,
-        notes=(*ledger.observed.unrecorded.notes, *(finding.text for finding in backup_findings)),
+        starting_since=parts.instance_waits.starting_since(),
+        proposed_growth=parts.volume_growth.proposed,
+        backup_findings=backup_findings,
+        trigger_records=ledger.trigger_records,
+        triggered_plan_waits=parts.trigger_runner.wait_reasons,
+        repositories_checked_at=checked_at,
+        operator_notes=(
+            *ledger.observed.unrecorded.warnings,
+            *(finding.text for finding in backup_findings),
+        ),
     )
 
 
@@ -70,11 +73,11 @@ def with_problems_of(view: View, previous_view: View) -> View:
     """
     return replace(
         view,
-        upkeep=previous_view.upkeep,
-        failing=previous_view.failing,
-        verdicts=previous_view.verdicts,
+        maintenance=previous_view.maintenance,
+        update_failures=previous_view.update_failures,
+        recovery_decisions=previous_view.recovery_decisions,
         disaster=previous_view.disaster,
-        starting=previous_view.starting,
+        starting_since=previous_view.starting_since,
     )
 
 
@@ -92,88 +95,88 @@ def _view_builder(parts: CoreParts, session: MesosSession, now: float) -> partia
         framework_id=ledger.framework_id,
         connected=session.connected,
         suppressed=parts.offer_demand.suppressed,
-        pods=ledger.index.snapshot,
+        pods=ledger.index.pods_snapshot,
         retired=dict(ledger.retired),
-        intents=dict(ledger.intents),
+        destroy_intents=dict(ledger.destroy_intents),
         quarantined=dict(parts.evaluator.unexpected.quarantined),
-        duplicates=dict(parts.duplicates.known),
-        orders=dict(ledger.orders),
+        duplicates=dict(parts.duplicates.by_id),
+        plan_overrides=dict(ledger.plan_overrides),
         counters=dict(parts.outbox.counters),
-        files=dict(ledger.files),
-        deployed=ledger.deployed,
+        stored_files=dict(ledger.files),
+        deployed_config_id=ledger.deployed_config_id,
         updating=ledger.updating,
         uninstalling=ledger.uninstalling,
-        away=parts.unreachable.away,
-        refused=parts.definition_errors,
-        failing=dict(parts.gate.failing),
-        at=now,
+        unreachable_agents=parts.unreachable_agents.unreachable_since,
+        definition_errors=parts.definition_errors,
+        update_failures=dict(parts.gate.update_failures),
+        taken_at=now,
         paused=dict(ledger.paused),
-        settings=parts.launch_settings,
+        launch_settings=parts.launch_settings,
         signer=parts.gate.shortage.signer,
-        former_ids=ledger.framework.former,
-        backups=dict(ledger.backups),
-        runs=ledger.runs,
+        former_framework_ids=ledger.framework.former,
+        backup_records=dict(ledger.backups),
+        backup_runs=ledger.runs,
         results=ledger.results,
-        restored=ledger.observed.restores.results,
-        progress=parts.progress_reports.latest,
-        used=ledger.observed.used,
+        restore_results=ledger.observed.restores.results,
+        task_progress=parts.progress_reports.latest,
+        volume_use=ledger.observed.volume_use,
         evidence=ledger.observed.evidence,
         sizes=ledger.sizes,
-        upkeep=_maintenance_state(parts, now),
-        link=_mesos_link(parts, session, now),
+        maintenance=_maintenance_state(parts, now),
+        mesos_link=_mesos_link(parts, session, now),
         shortage=parts.gate.shortage,
-        short_since=session.shortage_changed_at,
-        begun=session.first_step_at or now,
+        shortage_changed_at=session.shortage_changed_at,
+        core_started_at=session.first_step_at or now,
         moves=dict(ledger.moves),
-        barred_moves=barred_moves(ledger),
+        forbidden_moves=forbidden_moves(ledger),
         move_waits=parts.move_runner.waits,
-        doubted_moves=frozenset(ledger.observed.doubted),
-        given_up=ledger.given_up,
+        doubted_moves=frozenset(ledger.observed.doubted_moves),
+        given_up_ids=ledger.given_up,
         evacuations=dict(ledger.evacuations),
         home_region=session.home_region,
         master_version=ledger.observed.master_version,
         agent_versions=parts.agent_inspections.versions,
         replicas=ledger.replicas,
         adoption=ledger.adoption,
-        adoption_waits=parts.adoption_runner.waits,
-        adoption_lost=parts.adoption_runner.lost,
-        twins=parts.adoption_runner.twins,
+        adoption_wait_reason=parts.adoption_runner.wait_description,
+        adoption_lost_volumes=parts.adoption_runner.missing_volume_messages,
+        adoption_twins=parts.adoption_runner.twins,
         switchovers=ledger.switchovers,
         announced=ledger.announced,
         policy_in_force=ledger.policy,
-        policy_changed=ledger.observed.policy_changed,
+        policy_changed_at=ledger.observed.policy_changed,
     )
 
 
-def _maintenance_state(parts: CoreParts, now: float) -> Upkeep:
+def _maintenance_state(parts: CoreParts, now: float) -> MaintenanceState:
     """Return which hosts are in maintenance, and which instances count as down."""
     gate = parts.gate  # decides whether an instance may stop, and so tracks the down instances
-    return Upkeep(
+    return MaintenanceState(
         cordons=dict(parts.ledger.cordons),
-        answers=dict(parts.inverse_offers.answers),
+        inverse_offer_answers=dict(parts.inverse_offers.answers),
         down=gate.down.names,
-        going=tuple(gate.down.going()),
-        since=gate.down.since,
-        unready=gate.unready(now),
-        overdue=gate.overdue.instances(now),
-        refused=gate.checks.refused(now),
-        deactivated=gate.deactivated,
+        may_go_down=tuple(gate.down.on_serviced_agents()),
+        down_since=gate.down.since,
+        unready=gate.unready_instances(now),
+        overdue_reports=gate.overdue_reports.instances(now),
+        refused_stops=gate.disruption_checks.refused_stops(now),
+        deactivated_agents=gate.deactivated_agents,
     )
 
 
-def _mesos_link(parts: CoreParts, session: MesosSession, now: float) -> Link:
+def _mesos_link(parts: CoreParts, session: MesosSession, now: float) -> MesosLink:
     """Return how far the master has confirmed the recorded state of the tasks."""
     ledger = parts.ledger
     silent_instances: set[str] = set()
-    for agent_id in parts.unreachable.silent:
-        silent_instances.update(ledger.index.on_agent(agent_id))
-    return Link(
-        changed=session.connection_changed_at or session.first_step_at or now,
+    for agent_id in parts.unreachable_agents.silent_ids:
+        silent_instances.update(ledger.index.instances_on_agent(agent_id))
+    return MesosLink(
+        changed_at=session.connection_changed_at or session.first_step_at or now,
         reconciling=session.reconciling,
-        never_told=ledger.observed.unrecorded.asks,
+        awaits_task_list=ledger.observed.unrecorded.awaits_reconciliation,
         awaits_master=parts.freshness.awaits_master,
-        silent=silent_instances,
-        unrecorded=tuple(ledger.observed.unrecorded.tasks),
+        silent_instances=silent_instances,
+        unrecorded_task_ids=tuple(ledger.observed.unrecorded.tasks),
     )
 
 
@@ -182,29 +185,31 @@ def _lazy_plans_and_explanations(
 ) -> tuple[Sequence[Plan], Mapping[str, Explanation]]:
     """Return the plans, and by instance the explanation of why the instance waits."""
     ledger = parts.ledger
-    pods = ledger.index.snapshot
-    unreachable = parts.unreachable
+    pods = ledger.index.pods_snapshot
+    unreachable = parts.unreachable_agents
 
     # An explanation can name these causes: a quota, absent agents, other instances that are down,
     # and unused volumes that occupy the disk.
-    quotas = QuotaLimits(parts.quotas.known, ledger.service, pods, parts.launch_settings.executor)
-    absent_agents = AbsentAgents(ledger.service, pods, unreachable.away, unreachable.left)
+    quotas = QuotaLimits(parts.quotas.by_role, ledger.service, pods, parts.launch_settings.executor)
+    absent_agents = AbsentAgents(
+        ledger.service, pods, unreachable.unreachable_since, unreachable.lost_hosts
+    )
     down = parts.gate.down
-    down_examples = first_down(down.by_type, down.names, pods, unreachable.silent)
+    down_examples = describe_down_instances(down.by_type, down.names, pods, unreachable.silent_ids)
     advise_on_disk_space = _disk_space_adviser(build_view)
     explanations = parts.instance_waits.explanations(
         down_examples, now, quotas, absent_agents, advise_on_disk_space
     )
 
-    tasks_awaiting_offers = parts.instance_waits.sought()
-    plan_inputs = parts.coordinator.situation(
-        now, Reasons(explanations), parts.definition_errors, tasks_awaiting_offers
+    tasks_awaiting_offers = parts.instance_waits.tasks_awaiting_offer()
+    plan_inputs = parts.coordinator.plan_inputs(
+        now, WaitReasons(explanations), parts.definition_errors, tasks_awaiting_offers
     )
     plans = LazyPlans(plan_inputs)
-    is_deploying = ledger.deployed != ledger.target_id
-    if is_deploying and takes_turns(deploy_spec(ledger.service, ledger.updating)):
+    is_deploying = ledger.deployed_config_id != ledger.target_id
+    if is_deploying and has_serial_strategy(deploy_spec(ledger.service, ledger.updating)):
         # In a serial plan, also explain the instances that only wait for their turn.
-        return plans, InTurn(explanations, plans)
+        return plans, ExplanationsWithPlanTurns(explanations, plans)
     return plans, explanations
 
 
@@ -225,7 +230,7 @@ def _disk_space_adviser(build_view: Callable[[], View]) -> Callable[[Mapping[str
         view, possible_last_copies = view_and_last_copies()
         return how_to_make_room(
             view.retired.values(),
-            view.intents,
+            view.destroy_intents,
             refusals_by_host,
             may_return=True,
             last_copies=possible_last_copies,

@@ -39,12 +39,12 @@ class Outbox:
         """Remove all effects, count the calls among them, and return the effects."""
         effects = self._effects
         self._effects = []
-        for name, increment in tally(effects):
+        for name, increment in counter_increments(effects):
             self.count(name, increment)
         return effects
 
 
-def tally(effects: Iterable[Effect]) -> Iterator[tuple[str, int]]:
+def counter_increments(effects: Iterable[Effect]) -> Iterator[tuple[str, int]]:
     """Yield a counter's name and its increment for the calls to the master among the effects."""
     for effect in effects:
         match effect:

@@ -21,7 +21,7 @@ SLICE = 40
 processes the instances that those events have changed."""
 
 
-def take(names: dict[str, None], limit: int) -> list[str]:
+def take_first(names: dict[str, None], limit: int) -> list[str]:
     """Remove up to `limit` names from the front of an ordered set, and return them.
 
     The ordered set is a dict without values. A negative `limit` counts as 0.
@@ -54,7 +54,7 @@ class Alarms:
             self._time_by_name[name] = at
             heapq.heappush(self._heap, (at, name))
 
-    def due(self, now: float) -> list[str]:
+    def take_due(self, now: float) -> list[str]:
         """Remove the alarms whose time has come, and return their names, the earliest first."""
         due_names = []
         while self._heap and self._heap[0][0] <= now:

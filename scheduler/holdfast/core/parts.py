@@ -14,54 +14,54 @@ from functools import partial
 
 from holdfast.core.adoption.runner import AdoptionRunner
 from holdfast.core.backups.checks import BackupChecks
-from holdfast.core.backups.repositories import RepositoryTroubles
-from holdfast.core.backups.restore_order import RestoreOrders
+from holdfast.core.backups.repositories import RepositoryProblems
+from holdfast.core.backups.restore_checks import RestoreChecker
 from holdfast.core.backups.schedule import BackupSchedule
 from holdfast.core.certificate_renewal import CertificateRenewal
+from holdfast.core.commands.drill_access import DrillAccess
 from holdfast.core.commands.duplicates import DuplicateCommands
-from holdfast.core.commands.for_drills import ForDrills
 from holdfast.core.commands.handler import CommandHandler
 from holdfast.core.disruption.disruption_check import DisruptionChecks
 from holdfast.core.disruption.gate import Gate
 from holdfast.core.disruption.inverse_offers import InverseOffers
-from holdfast.core.disruption.leaders.known import KnownRoles
-from holdfast.core.disruption.leaders.switchovers import Switchovers, Watch
+from holdfast.core.disruption.leaders.current_roles import CurrentRoles
+from holdfast.core.disruption.leaders.switchovers import SwitchoverProgress, Switchovers
 from holdfast.core.disruption.overdue import OverdueReports
 from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.moves.offers import MoveOffers
 from holdfast.core.moves.runner import MoveRunner
-from holdfast.core.offers.agent_features import Inspections
+from holdfast.core.offers.agent_features import AgentInspections
 from holdfast.core.offers.evaluator import OfferEvaluator
 from holdfast.core.offers.headroom import Headroom
-from holdfast.core.offers.held import HeldOffers
-from holdfast.core.offers.quotas import Quotas
+from holdfast.core.offers.held_offers import HeldOffers
+from holdfast.core.offers.quotas import QuotaPoller
 from holdfast.core.offers.relabelling import Relabelling
-from holdfast.core.offers.revive import Demand
-from holdfast.core.offers.unmounts import Unmounts
+from holdfast.core.offers.revive import OfferDemand
+from holdfast.core.offers.unmounts import UnmountTracker
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.outbox import Outbox
-from holdfast.core.plans.claims import recovery_pause
 from holdfast.core.plans.coordinator import PlanCoordinator
-from holdfast.core.plans.explain import Waits
+from holdfast.core.plans.explain import WaitingInstances
+from holdfast.core.plans.jobs import why_recovery_waits
 from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.recovery.countdown import Countdown
+from holdfast.core.recovery.failover_countdown import FailoverCountdown
 from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.core.replicated.runner import StorageRunner
 from holdfast.core.settings import CoreSettings
 from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.echo import Echo
 from holdfast.core.tasks.failed_calls import FailedCalls
-from holdfast.core.tasks.news import News
-from holdfast.core.tasks.progress import Reports
+from holdfast.core.tasks.freshness import StatusFreshness
+from holdfast.core.tasks.progress import ProgressReports
 from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.tasks.tracker import TaskTracker
 from holdfast.core.triggers.runner import TriggerRunner
 from holdfast.core.uninstall import Uninstall
 from holdfast.core.view import View
-from holdfast.core.volumes.from_agent import FromAgent
-from holdfast.core.volumes.from_storage import FromStorage
+from holdfast.core.volumes.from_agent import LocalVolumeKeeper
+from holdfast.core.volumes.from_storage import ReplicatedVolumeKeeper
 from holdfast.core.volumes.rule import GrowthRules
 
 
@@ -85,27 +85,29 @@ class MesosSession:
     """When this core last learned which secrets and certificates are missing. 0 if never."""
 
 
-class Memory:
+class CoreMemory:
     """The state outside the ledger that survives an update of the service's definition.
 
     An update replaces the core and all its other components. None of this state is stored.
     """
 
     def __init__(self, ledger: Ledger, core_settings: CoreSettings, echo: Echo) -> None:
-        reconciler = Reconciler(core_settings.reconciliation)
-        self.news = News(reconciler, ledger.observed.unrecorded, echo, ledger.service.name)
+        reconciler = Reconciler(core_settings.reconciliation_seconds)
+        self.freshness = StatusFreshness(
+            reconciler, ledger.observed.unrecorded, echo, ledger.service.name
+        )
         """Knows whether the recorded task states are current, and owns the reconciler."""
         self.overdue_reports = OverdueReports(ledger)
         """Finds the instances whose executor has missed its periodic report."""
-        self.switchover_progress: dict[str, Watch] = {}
+        self.switchover_progress: dict[str, SwitchoverProgress] = {}
         """What this process has seen of each running switchover, a planned change of leader."""
         self.last_view: View | None = None
         """The last snapshot that the current core has made."""
 
     def hand_over(self) -> View | None:
         """Prepare this state for a new core. Return the previous core's last view, if any."""
-        self.news.begin_anew()
-        self.overdue_reports.follow()
+        self.freshness.on_new_core()
+        self.overdue_reports.follow_changes()
         last_view = self.last_view
         self.last_view = None
         return last_view
@@ -121,7 +123,7 @@ class CoreParts:
         new_id: Callable[[], str],
         definition_errors: Sequence[str],
         core_settings: CoreSettings,
-        memory: Memory,
+        memory: CoreMemory,
     ) -> None:
         self.ledger = ledger
         self.outbox = outbox = Outbox()
@@ -134,18 +136,18 @@ class CoreParts:
 
         self.offers = HeldOffers(ledger)
         """The offers that are neither accepted nor declined yet."""
-        self.freshness = memory.news
+        self.freshness = memory.freshness
         """Knows whether the recorded task states are current enough to stop an instance."""
-        self.reconciler = memory.news.reconciler
+        self.reconciler = memory.freshness.reconciler
         """Knows which tasks to reconcile, and when."""
         self.failed_calls = FailedCalls()
         """Declines the offers of a failed ACCEPT or DECLINE again."""
-        self.progress_reports = Reports(ledger)
+        self.progress_reports = ProgressReports(ledger)
         """Keeps the latest progress of each task that backs up, restores or copies data."""
-        self.offer_demand = Demand(outbox, core_settings.suppress)
+        self.offer_demand = OfferDemand(outbox, core_settings.suppress)
         """Sends SUPPRESS and REVIVE."""
-        request_all_offers = self.offer_demand.sweep
-        self.instance_waits = Waits(ledger, self.offer_demand)
+        request_all_offers = self.offer_demand.request_all_offers
+        self.instance_waits = WaitingInstances(ledger, self.offer_demand)
         """Remembers why each instance waits, for `holdfast explain`."""
         self.readiness = Readiness(ledger)
         """Decides when a restarted task has been ready for long enough to count as available."""
@@ -153,20 +155,20 @@ class CoreParts:
         disruption_checks = DisruptionChecks(ledger, outbox, launch_settings.domains, new_id)
         self.backup_checks = BackupChecks(ledger, outbox, new_id)
         """Checks on an agent whether a backup or restore would work, before anything stops."""
-        self.agent_inspections = Inspections(ledger, outbox)
+        self.agent_inspections = AgentInspections(ledger, outbox)
         """Asks agents which features they support, and remembers the responses."""
         self.headroom = Headroom(ledger, launch_settings.executor, self.agent_inspections)
         """Checks that an agent has the free resources before an instance is stopped to grow."""
-        why_recovery_is_paused = partial(recovery_pause, ledger)
+        why_recovery_is_paused = partial(why_recovery_waits, ledger)
         switchovers = Switchovers(
-            ledger, outbox, KnownRoles(ledger), new_id, memory.switchover_progress
+            ledger, outbox, CurrentRoles(ledger), new_id, memory.switchover_progress
         )
         self.gate = Gate(
             ledger,
             disruption_checks,
-            self.headroom.refusal,
+            self.headroom.reason_to_keep_running,
             why_recovery_is_paused,
-            self.backup_checks.refusal,
+            self.backup_checks.why_stop_must_wait,
             switchovers,
             self.freshness,
             memory.overdue_reports,
@@ -187,9 +189,9 @@ class CoreParts:
             core_settings.backoff,
         )
         """Records status updates, and sends kills and reconciliations."""
-        self.unreachable = UnreachableAgents(ledger, self.reconciler, outbox)
+        self.unreachable_agents = UnreachableAgents(ledger, self.reconciler, outbox)
         """Knows which agents are unreachable, and about which agents Mesos reports nothing."""
-        self.unmounts = Unmounts(ledger)
+        self.unmounts = UnmountTracker(ledger)
         """Follows ended tasks until their agent has unmounted their external volumes."""
         self.storage = StorageRunner(ledger, outbox, new_id, core_settings.storages or {})
         """Creates, inspects and destroys replicated volumes, which are images in Ceph."""
@@ -198,7 +200,7 @@ class CoreParts:
             self.headroom,
             self.gate,
             self.stopper,
-            self.unreachable,
+            self.unreachable_agents,
             self.readiness,
             self.storage,
         )
@@ -208,7 +210,7 @@ class CoreParts:
         """Accepts or declines the inverse offers of Mesos' maintenance schedule."""
         self.relabelling = Relabelling(ledger, outbox, self.offers, new_id)
         """Gives old reservations the new key of their label."""
-        self.quotas = Quotas(outbox)
+        self.quotas = QuotaPoller(outbox)
         """Asks the master for the quotas of roles while instances wait for offers."""
         self.evaluator = OfferEvaluator(
             ledger, launch_settings, new_id, self.agent_inspections, self.headroom
@@ -218,10 +220,10 @@ class CoreParts:
         """Tracks recorded reservations that another host offers, such as a cloned machine."""
 
         self.recovery = RecoveryPolicy(
-            ledger, outbox, self.gate, self.unreachable, self.duplicates, new_id
+            ledger, outbox, self.gate, self.unreachable_agents, self.duplicates, new_id
         )
         """Decides whether a failed instance waits, is replaced, or fails over to another agent."""
-        self.failover_countdown = Countdown(ledger, self.recovery, self.agent_inspections)
+        self.failover_countdown = FailoverCountdown(ledger, self.recovery, self.agent_inspections)
         """Collects offers shortly before a failover is due, so that its launch is immediate."""
         self.move_offers = MoveOffers(
             ledger, outbox, launch_settings, new_id, self.agent_inspections
@@ -235,16 +237,16 @@ class CoreParts:
             stopper=self.stopper,
             tasks=self.tasks,
             reports=self.progress_reports,
-            unreachable=self.unreachable,
+            unreachable=self.unreachable_agents,
             offers=self.move_offers,
-            sweep=request_all_offers,
+            request_all_offers=request_all_offers,
         )
         """Takes each move through its phases."""
 
         self.uninstall = Uninstall(ledger)
         """Uninstalls the service, once an operator has asked for that."""
-        self.retired_local_volumes = FromAgent(
-            ledger, launch_settings.executor, new_id, self.offers.values, request_all_offers
+        self.retired_local_volumes = LocalVolumeKeeper(
+            ledger, launch_settings.executor, new_id, self.offers.current_group, request_all_offers
         )
         """Gives an instance a local volume back that it has left, for `volumes restore`."""
         self.certificate_renewal = CertificateRenewal(
@@ -252,7 +254,7 @@ class CoreParts:
         )
         """Restarts instances before their TLS certificates expire."""
         self.volume_growth = GrowthRules(
-            ledger, outbox, self.gate.down, self.coordinator.update_waits
+            ledger, outbox, self.gate.down, self.coordinator.is_update_blocked_by_others
         )
         """Grows volumes by the rules in svc.yml, or proposes that to an operator."""
         self.adoption_runner = AdoptionRunner(
@@ -260,10 +262,15 @@ class CoreParts:
         )
         """Takes over the instances of dcos-commons or Marathon in place."""
 
-        retired_replicated_volumes = FromStorage(ledger, self.storage, new_id)
-        restore_checks = RestoreOrders(ledger, launch_settings.executor, self.backup_checks)
+        retired_replicated_volumes = ReplicatedVolumeKeeper(ledger, self.storage, new_id)
+        restore_checks = RestoreChecker(ledger, launch_settings.executor, self.backup_checks)
         duplicate_commands = DuplicateCommands(
-            ledger, self.duplicates, self.offers, self.unreachable, outbox, request_all_offers
+            ledger,
+            self.duplicates,
+            self.offers,
+            self.unreachable_agents,
+            outbox,
+            request_all_offers,
         )
         self.commands = CommandHandler(
             ledger,
@@ -274,7 +281,7 @@ class CoreParts:
             uninstall=self.uninstall,
             retired_volume_keepers=(retired_replicated_volumes, self.retired_local_volumes),
             restore_checks=restore_checks,
-            unreachable_agents=self.unreachable,
+            unreachable_agents=self.unreachable_agents,
             new_id=new_id,
             kill_task=self.tasks.kill,
             request_all_offers=request_all_offers,
@@ -284,13 +291,15 @@ class CoreParts:
             definition_errors=self.definition_errors,
         )
         """Carries out operators' commands, and replies to them."""
-        self.schedule = BackupSchedule(
+        self.backup_schedule = BackupSchedule(
             ledger, self.backup_checks, self.commands.carry_out, core_settings.repositories
         )
         """Starts backups and test restores when they are due, and records their results."""
-        self.drill_access = ForDrills(ledger, outbox, self.gate, self.commands.carry_out)
+        self.drill_access = DrillAccess(ledger, outbox, self.gate, self.commands.carry_out)
         """Lets a drill, a failure that is caused on purpose, use the gate and give commands."""
-        self.trigger_runner = TriggerRunner(ledger, outbox, self.gate, self.coordinator.is_complete)
+        self.trigger_runner = TriggerRunner(
+            ledger, outbox, self.gate, self.coordinator.is_plan_complete
+        )
         """Starts the plans that have `triggers` in svc.yml."""
-        self.repository_problems = RepositoryTroubles()
+        self.repository_problems = RepositoryProblems()
         """Keeps the problems that the last check of the backup repositories has found."""

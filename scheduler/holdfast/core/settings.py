@@ -16,7 +16,7 @@ class CoreSettings:
 
     backoff: CrashBackoff = DEFAULT_BACKOFF
     """How long a task that has crashed waits before its next launch."""
-    reconciliation: float = PERIOD
+    reconciliation_seconds: float = PERIOD
     """The seconds between two periodic reconciliations of all tasks."""
     suppress: bool = True
     """Whether to send SUPPRESS while no offer is needed. If False, offers always keep coming."""
@@ -32,5 +32,5 @@ class CoreSettings:
     class, and its value has the services that may use it, or None for all services."""
 
 
-USUAL = CoreSettings()
+DEFAULT_CORE_SETTINGS = CoreSettings()
 """The settings of a scheduler that is started without any of these options."""

@@ -25,30 +25,30 @@ class PodSecrets:
 
     secrets: tuple[SecretSpec, ...]
     """The secrets as svc.yml declares them."""
-    image: bool
+    has_image: bool
     """Whether the pod has a container image. Its tasks get secrets through the agent's API, which
     accepts only text in environment variables."""
-    own: bool = False
+    is_task_specific: bool = False
     """True for the secrets of one task. False for the secrets that all tasks of the pod get."""
 
     @classmethod
-    def of(cls, pod: PodSpec) -> Self:
+    def of_pod(cls, pod: PodSpec) -> Self:
         """Return the secrets that all tasks of the pod get."""
         return cls(pod.secrets, pod.image is not None)
 
     @classmethod
     def of_task(cls, pod: PodSpec, task: TaskSpec) -> Self:
         """Return the secrets that only this task gets."""
-        return cls(task.secrets, pod.image is not None, own=True)
+        return cls(task.secrets, pod.image is not None, is_task_specific=True)
 
-    def handed(self) -> tuple[Secret, ...]:
+    def for_executor(self) -> tuple[Secret, ...]:
         """Return the secrets in the form that the executor gets, but without their values."""
         return tuple(
             Secret(spec.secret, spec.env_key or "", spec.file or "") for spec in self.secrets
         )
 
 
-class Version(NamedTuple):
+class SecretVersion(NamedTuple):
     """One period in the history of a secret, during which launches got the same value."""
 
     since: float
@@ -57,7 +57,7 @@ class Version(NamedTuple):
     """A number that stands for the value. Periods with equal values have equal numbers."""
 
 
-def number_at(versions: Sequence[Version], launched_at: float) -> int | None:
+def secret_version_at(versions: Sequence[SecretVersion], launched_at: float) -> int | None:
     """Return the number of the secret's value that a launch at that time got.
 
     `versions` are sorted by time. Return None if the launch was before all of them.
@@ -68,7 +68,7 @@ def number_at(versions: Sequence[Version], launched_at: float) -> int | None:
     return None
 
 
-class Stage(StrEnum):
+class RotationStage(StrEnum):
     """How far the replacement of the scheduler's own certificate authority is."""
 
     ALONE = "alone"
@@ -87,9 +87,9 @@ class Signer:
     """Identifies the authority together with all certificates that tasks are given to trust."""
     ends: float
     """When the authority's own certificate expires."""
-    stage: Stage | None = None
+    stage: RotationStage | None = None
     """The stage of the rotation. None for an authority that the operator provides."""
-    above: tuple[str, float] | None = None
+    earlier_expiring_issuer: tuple[str, float] | None = None
     """The name and expiry time of a certificate higher in the chain, if that expires earlier."""
 
     @property
@@ -99,9 +99,9 @@ class Signer:
         The authority keeps signing after a higher certificate has expired, because Java accepts an
         expired root.
         """
-        if self.above is None:
+        if self.earlier_expiring_issuer is None:
             return self.ends
-        _, issuer_expires_at = self.above
+        _, issuer_expires_at = self.earlier_expiring_issuer
         return issuer_expires_at
 
 
@@ -115,7 +115,7 @@ class Shortage:
     """Why no certificate can be made. "" if certificates can be made."""
     signer: Signer | None = None
     """The authority that makes the certificates. None if there is none, or no task needs one."""
-    versions: Mapping[str, tuple[Version, ...]] = field(default_factory=dict)
+    versions: Mapping[str, tuple[SecretVersion, ...]] = field(default_factory=dict)
     """The history of each secret that this scheduler has seen change, by the secret's path."""
     marks: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """For each secret whose change starts a plan, the marks of its current value, the latest last.
@@ -137,7 +137,7 @@ class Shortage:
         }
         return replace(self, tool_folders=tool_folders)
 
-    def of_own(self, spec: PodSpec, task_names: Collection[str]) -> str | None:
+    def why_task_secrets_missing(self, spec: PodSpec, task_names: Collection[str]) -> str | None:
         """Return why one of these tasks cannot get the secrets that only this task has, or None.
 
         Such secrets delay only their own task, not the other tasks of the pod.
@@ -149,10 +149,10 @@ class Shortage:
                     return f"it waits {self.secrets[task_secrets]}"
         return None
 
-    def of(self, spec: PodSpec, task_names: Iterable[str]) -> str | None:
+    def why_tasks_wait(self, spec: PodSpec, task_names: Iterable[str]) -> str | None:
         """Return why these tasks of the pod cannot be launched now. None if they lack nothing."""
         reasons = []
-        if secrets_reason := self.secrets.get(PodSecrets.of(spec)):
+        if secrets_reason := self.secrets.get(PodSecrets.of_pod(spec)):
             reasons.append(secrets_reason)
         names = set(task_names)
         if self.certificates and any(

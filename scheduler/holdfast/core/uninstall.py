@@ -20,29 +20,39 @@ from dataclasses import replace
 
 from holdfast.core.effects import Effect, Log, Reconcile
 from holdfast.core.errors import Conflict, Invalid
-from holdfast.core.orders import PlanCommand
+from holdfast.core.operator_commands import PlanCommand
 from holdfast.core.placement.evaluate import missing_parts
 from holdfast.core.placement.owner import role_for
-from holdfast.core.placement.pool import PoolKey, pools
+from holdfast.core.placement.pool import PoolKey, group_into_pools
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.external_writers import (
+    PossibleWriter,
+    awaits_unmount,
+    may_write,
+    unfenced_volumes,
+)
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired
-from holdfast.core.records.stored_service import Records
-from holdfast.core.records.task_records import Mount
-from holdfast.core.records.uninstall import Forgotten, HeldReservation, Left, Uninstalling
-from holdfast.core.records.writers import Writer, awaits_unmount, may_write, unfenced_volumes
+from holdfast.core.records.stored_service import InstanceRecords
+from holdfast.core.records.task_records import MountState
+from holdfast.core.records.uninstall import (
+    ForgottenReservation,
+    HeldReservation,
+    Uninstalling,
+    UntouchedResource,
+)
 from holdfast.core.replicated import uninstall as replicated
 from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.mesos.messages import Offer, TaskState, TaskStatus
 
-UNRESERVE = "unreserve-resources-"
+UNRESERVE_PHASE_PREFIX = "unreserve-resources-"
 """The name of a host's phase in the uninstall's plan is this prefix and the hostname."""
 
-DEREGISTER = "deregister-service"
+DEREGISTER_PHASE = "deregister-service"
 """The name of the last phase in the uninstall's plan."""
 
-LOOK_SECONDS = 15.0
+QUARANTINE_SCAN_SECONDS = 15.0
 """How long the uninstall waits at least for offers that show quarantined resources. The wait
 begins with the uninstall, because offers may have been suppressed, and with each subscription."""
 
@@ -120,7 +130,9 @@ class Uninstall:
     def on_offers(self, offers: Iterable[Offer], now: float) -> None:
         """Record which hosts are alive, and which reservations this step releases completely."""
         ledger = self._ledger
-        pool_by_key = pools(offers)  # a pool has the resources that one agent offers to one role
+        pool_by_key = group_into_pools(
+            offers
+        )  # a pool has the resources that one agent offers to one role
         for pool in pool_by_key.values():
             self.last_contact[pool.hostname] = now
         for retired in ledger.retired.values():
@@ -131,9 +143,9 @@ class Uninstall:
                 continue
             # Some part is still reserved, so an earlier release has not taken effect.
             self._released_at.pop(retired.id, None)
-            if awaits_unmount(ledger, retired.former):
+            if awaits_unmount(ledger, retired.former_record):
                 continue  # the cleanup keeps it until the external volumes are unmounted
-            if not missing_parts(reservation, agent_pool.seen(reservation)):
+            if not missing_parts(reservation, agent_pool.offered_parts(reservation)):
                 self._released_at[retired.id] = now
 
     # -- offers that the uninstall needs --------------------------------------------------------
@@ -148,7 +160,10 @@ class Uninstall:
         if record is None or record.deregistering:
             return set()
         hosts = {retired.reservation.hostname for retired in self._ledger.retired.values()}
-        return {"a look at what no record explains", *(f"{UNRESERVE}{host}" for host in hosts)}
+        return {
+            "a look at what no record explains",
+            *(f"{UNRESERVE_PHASE_PREFIX}{host}" for host in hosts),
+        }
 
     # -- progress -------------------------------------------------------------------------------
 
@@ -165,7 +180,7 @@ class Uninstall:
         self._allow_destruction_of_all_volumes(now)
         yield from self._drop_released_reservations(now)
         yield from self._forget_gone_agents(now)
-        if ledger.retired or ledger.moves or replicated.remaining(ledger):
+        if ledger.retired or ledger.moves or replicated.remaining_volumes(ledger):
             return
 
         # A service that has never subscribed cannot have any resources in Mesos.
@@ -173,7 +188,7 @@ class Uninstall:
             yield self._begin_deregistering(())
         elif self._subscribed_at is not None:
             offers_watched_since = max(self._subscribed_at, self.started_at)
-            if now - offers_watched_since >= LOOK_SECONDS:
+            if now - offers_watched_since >= QUARANTINE_SCAN_SECONDS:
                 yield self._begin_deregistering(quarantined.values())
 
     def finish(self) -> Iterator[Effect]:
@@ -182,7 +197,7 @@ class Uninstall:
         record = self._ledger.uninstalling
         if record is None or record.done:
             return
-        self._ledger.forget_all(replace(record, deregistering=True, done=True))
+        self._ledger.prepare_for_wipe(replace(record, deregistering=True, done=True))
         if record.forgotten or record.left:
             yield Log(
                 f"some machines may still have data of the service: {describe_leftovers(record)}",
@@ -210,17 +225,17 @@ class Uninstall:
         replicated.destroy_all(ledger)
         for retired in ledger.retired.values():
             reservation = retired.reservation
-            if retired.id not in ledger.holdings:
+            if retired.id not in ledger.held_reservations:
                 disk_ids = (volume.resource_id for volume in reservation.volumes)
                 resource_ids = (reservation.resource_id, *disk_ids)
                 task_ids = tuple(task.id for task in retired.tasks if not task.dead)
-                ledger.put_holding(
+                ledger.put_held_reservation(
                     HeldReservation(
                         retired.id, retired.pod, reservation.hostname, task_ids, resource_ids
                     )
                 )
             for volume in reservation.volumes:
-                if volume.id not in ledger.intents:
+                if volume.id not in ledger.destroy_intents:
                     ledger.put_intent(DestroyIntent(volume.id, now))
 
     def _drop_released_reservations(self, now: float) -> Iterator[Effect]:
@@ -231,7 +246,7 @@ class Uninstall:
                 continue
             all_tasks_are_dead = all(task.dead for task in retired.tasks)
             # The container of a dead task may still have an external volume mounted.
-            if all_tasks_are_dead and not may_write(self._ledger, retired.former):
+            if all_tasks_are_dead and not may_write(self._ledger, retired.former_record):
                 self._drop_records(retired)
                 host = retired.reservation.hostname
                 yield Log(f"released what {retired.pod} had reserved on {host}")
@@ -276,10 +291,12 @@ class Uninstall:
         record = self._ledger.uninstalling
         assert record is not None
         on_agents = [
-            Left(resource.id, resource.kind, resource.size, resource.hostname, resource.owner)
+            UntouchedResource(
+                resource.id, resource.kind, resource.size, resource.hostname, resource.owner
+            )
             for resource in quarantined
         ]
-        in_ceph = replicated.left(self._ledger)
+        in_ceph = replicated.untouched_images(self._ledger)
         record = replace(record, deregistering=True, left=(*on_agents, *in_ceph))
         self._ledger.put_uninstalling(record)
         return Log(describe_leftovers(record))
@@ -288,7 +305,7 @@ class Uninstall:
         """Drop the reservation's record, and the permissions to destroy its volumes."""
         self._ledger.drop_retired(retired.id)
         for volume in retired.reservation.volumes:
-            if volume.id in self._ledger.intents:
+            if volume.id in self._ledger.destroy_intents:
                 self._ledger.drop_intent(volume.id)
 
     # -- commands -------------------------------------------------------------------------------
@@ -320,14 +337,14 @@ class Uninstall:
         """
         phase = command.phase or ""
         names_only_a_phase = command.target == DEPLOY and command.step is None
-        if names_only_a_phase and phase == replicated.PHASE:
+        if names_only_a_phase and phase == replicated.DESTROY_PHASE:
             return replicated.forget_all(self._ledger, now)
-        if not names_only_a_phase or not phase.startswith(UNRESERVE):
+        if not names_only_a_phase or not phase.startswith(UNRESERVE_PHASE_PREFIX):
             raise Conflict(
                 "while uninstalling, you can only forget a whole host: name the plan deploy and a"
-                f" phase {UNRESERVE}HOST, without a step. Nothing was changed",
+                f" phase {UNRESERVE_PHASE_PREFIX}HOST, without a step. Nothing was changed",
             )
-        host = phase.removeprefix(UNRESERVE)
+        host = phase.removeprefix(UNRESERVE_PHASE_PREFIX)
         if not retired_on_host(self._ledger, host):
             raise Conflict(
                 f"the service has nothing reserved on {host} any more; nothing was changed"
@@ -343,10 +360,10 @@ class Uninstall:
         ledger = self._ledger
         hosts = {retired.reservation.hostname for retired in ledger.retired.values()}
         for retired in ledger.retired.values():
-            if may_write(ledger, retired.former):
+            if may_write(ledger, retired.former_record):
                 hosts.discard(retired.reservation.hostname)
         messages = [self._forget_host(host, now) for host in sorted(hosts)]
-        if replicated.remaining(ledger):
+        if replicated.remaining_volumes(ledger):
             messages.append(replicated.forget_all(ledger, now))
         return messages
 
@@ -375,7 +392,9 @@ class Uninstall:
         forgotten = list(record.forgotten)
         for retired in reservations:
             volume_ids = tuple(volume.id for volume in retired.reservation.volumes)
-            forgotten.append(Forgotten(retired.pod, retired.reservation.hostname, volume_ids, now))
+            forgotten.append(
+                ForgottenReservation(retired.pod, retired.reservation.hostname, volume_ids, now)
+            )
         self._ledger.put_uninstalling(replace(record, forgotten=tuple(forgotten)))
         for retired in reservations:
             self._drop_records(retired)
@@ -396,22 +415,22 @@ def describe_writers_on_host(ledger: Ledger, host: str) -> str:
     descriptions = set()
     for retired in retired_on_host(ledger, host):
         for task in retired.tasks:
-            for volume in unfenced_volumes(ledger, retired.former, task):
+            for volume in unfenced_volumes(ledger, retired.former_record, task):
                 descriptions.add(f"{retired.pod} may still write to the external volume {volume}")
     return ", ".join(sorted(descriptions))
 
 
-def left_mounted(records: Records, pod: Pod) -> str | None:
+def why_still_mounted(records: InstanceRecords, pod: Pod) -> str | None:
     """Return why an unfenced volume may still be mounted, although the instance has ended.
 
     Return None unless all its tasks are dead, and the unmount has failed or is overdue.
     """
     tasks = [task for task in pod.tasks if unfenced_volumes(records, pod, task)]
-    mount_states = {task.mount for task in tasks}
-    if Mount.FAILED in mount_states:
-        mount_state = Mount.FAILED
-    elif Mount.OVERDUE in mount_states:
-        mount_state = Mount.OVERDUE
+    mount_states = {task.mount_state for task in tasks}
+    if MountState.FAILED in mount_states:
+        mount_state = MountState.FAILED
+    elif MountState.OVERDUE in mount_states:
+        mount_state = MountState.OVERDUE
     else:
         return None
     if pod.reservation is None or not all(task.dead for task in pod.tasks):
@@ -419,7 +438,7 @@ def left_mounted(records: Records, pod: Pod) -> str | None:
     volumes: set[str] = set()
     for task in tasks:
         volumes |= unfenced_volumes(records, pod, task)
-    writer = Writer(
+    writer = PossibleWriter(
         pod.name,
         pod.reservation.hostname,
         tuple(sorted(volumes)),
@@ -428,10 +447,10 @@ def left_mounted(records: Records, pod: Pod) -> str | None:
         since=max(task.since for task in tasks),
         mount=mount_state,
     )
-    return writer.words("")  # with "", the sentence names the instance instead of saying "it"
+    return writer.describe("")  # with "", the sentence names the instance instead of saying "it"
 
 
-def after_unmount(host: str, command: str) -> str:
+def unmount_advice(host: str, command: str) -> str:
     """Return the advice to make sure that no volume is mounted on the host before `command`."""
     return (
         f"Make sure that no such volume is mounted on {host} (unmount it, or turn the machine off)."
@@ -439,9 +458,9 @@ def after_unmount(host: str, command: str) -> str:
     )
 
 
-def forget_command(host: str) -> str:
+def forget_host_command(host: str) -> str:
     """Return the command line with which an operator makes an uninstall forget the host."""
-    return f"`holdfast plan force-complete {DEPLOY} {UNRESERVE}{host}`"
+    return f"`holdfast plan force-complete {DEPLOY} {UNRESERVE_PHASE_PREFIX}{host}`"
 
 
 def describe_leftovers(record: Uninstalling) -> str:
@@ -449,7 +468,7 @@ def describe_leftovers(record: Uninstalling) -> str:
     items = []
     for forgotten in record.forgotten:
         place = forgotten.hostname  # for a volume in Ceph, this names its storage class
-        if place.startswith(replicated.STORAGE):
+        if place.startswith(replicated.STORAGE_PREFIX):
             items.append(f"forgotten in {place}: volume {forgotten.volumes[0]} of {forgotten.pod}")
         else:
             volumes = f" with {', '.join(forgotten.volumes)}" if forgotten.volumes else ""

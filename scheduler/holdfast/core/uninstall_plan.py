@@ -14,23 +14,23 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 
 from holdfast.core.plans.derive import DEPLOY
+from holdfast.core.records.external_writers import may_write
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.plan import Phase, Plan, Status, Step
+from holdfast.core.records.plan import Phase, Plan, PlanStatus, Step
 from holdfast.core.records.uninstall import HeldReservation
-from holdfast.core.records.writers import may_write
 from holdfast.core.replicated import uninstall as replicated
-from holdfast.core.replicated.hanging import is_stuck
+from holdfast.core.replicated.hanging_writes import is_kill_stuck
 from holdfast.core.uninstall import (
-    DEREGISTER,
+    DEREGISTER_PHASE,
     SILENT_SECONDS,
-    UNRESERVE,
+    UNRESERVE_PHASE_PREFIX,
     Uninstall,
-    after_unmount,
     describe_leftovers,
     describe_writers_on_host,
-    forget_command,
-    left_mounted,
+    forget_host_command,
     retired_on_host,
+    unmount_advice,
+    why_still_mounted,
 )
 from holdfast.service.model import Strategy
 
@@ -61,7 +61,7 @@ class UninstallProgress:
     def plan(self) -> Plan:
         """Return the plan of the uninstall, with the current status of each step."""
         holdings = sorted(
-            self._ledger.holdings.values(), key=lambda holding: (holding.pod, holding.id)
+            self._ledger.held_reservations.values(), key=lambda holding: (holding.pod, holding.id)
         )
         kill_steps: list[Step] = []
         unreserve_steps_by_host: dict[str, list[Step]] = {}
@@ -74,9 +74,9 @@ class UninstallProgress:
 
         phases = [Phase(KILL_TASKS_PHASE, Strategy.PARALLEL, tuple(kill_steps))]
         for host, steps in sorted(unreserve_steps_by_host.items()):
-            phases.append(Phase(f"{UNRESERVE}{host}", Strategy.PARALLEL, tuple(steps)))
-        phases += replicated.phases(self._ledger)
-        phases.append(Phase(DEREGISTER, Strategy.SERIAL, (self._deregister_step(),)))
+            phases.append(Phase(f"{UNRESERVE_PHASE_PREFIX}{host}", Strategy.PARALLEL, tuple(steps)))
+        phases += replicated.destroy_phases(self._ledger)
+        phases.append(Phase(DEREGISTER_PHASE, Strategy.SERIAL, (self._deregister_step(),)))
         return Plan(DEPLOY, Strategy.PARALLEL, tuple(phases))
 
     def blockers(self) -> list[str]:
@@ -86,7 +86,7 @@ class UninstallProgress:
         longest_grace_period = max((task.kill_grace_period for task in task_specs), default=0)
         allowed_silence = BLOCKED_SECONDS + longest_grace_period
 
-        messages = replicated.blocked(ledger, self._now)
+        messages = replicated.blocker_messages(ledger, self._now)
         for host in sorted({retired.reservation.hostname for retired in ledger.retired.values()}):
             is_blocked = (
                 host in self._unreachable_hosts
@@ -105,21 +105,21 @@ class UninstallProgress:
         name = f"kill-task-{task_id}"
         retired = self._ledger.retired.get(holding.id)
         if retired is None:
-            return Step(name, holding.pod, (), Status.COMPLETE)
+            return Step(name, holding.pod, (), PlanStatus.COMPLETE)
         task = next((task for task in retired.tasks if task.id == task_id), None)
         if task is None or task.dead:
-            return Step(name, holding.pod, (), Status.COMPLETE)
+            return Step(name, holding.pod, (), PlanStatus.COMPLETE)
         host = retired.reservation.hostname
         if task.uncertain:
             message = f"it was on {host}, which the master cannot see; it may still run there"
         else:
             message = f"it is being killed on {host}"
-        return Step(name, holding.pod, (), Status.IN_PROGRESS, message)
+        return Step(name, holding.pod, (), PlanStatus.IN_PROGRESS, message)
 
     def _unreserve_steps(self, holding: HeldReservation, host: str) -> Iterator[Step]:
         """Yield a step for each resource id of the reservation. They all complete together."""
         is_still_reserved = holding.id in self._ledger.retired
-        status = Status.IN_PROGRESS if is_still_reserved else Status.COMPLETE
+        status = PlanStatus.IN_PROGRESS if is_still_reserved else PlanStatus.COMPLETE
         message = self._describe_wait(host) if is_still_reserved else ""
         for resource_id in holding.resource_ids:
             yield Step(f"unreserve-{resource_id}", holding.pod, (), status, message)
@@ -129,13 +129,13 @@ class UninstallProgress:
         record = self._ledger.uninstalling
         assert record is not None
         if record.done or record.deregistering:
-            status = Status.COMPLETE if record.done else Status.IN_PROGRESS
+            status = PlanStatus.COMPLETE if record.done else PlanStatus.IN_PROGRESS
             message = describe_leftovers(record)
         elif self._ledger.retired:
-            status = Status.PENDING
+            status = PlanStatus.PENDING
             message = "it waits until all reservations are released"
         else:
-            status = Status.PENDING
+            status = PlanStatus.PENDING
             message = "all reservations are released; checking offers for orphaned resources"
         return Step("deregister", self._ledger.service.name, (), status, message)
 
@@ -147,11 +147,11 @@ class UninstallProgress:
         if is_silent or host in self._unreachable_hosts:
             return self._describe_silent_host(host)
         if unmount_problem := self._why_unmounts_block(host):
-            return f"{unmount_problem}. {after_unmount(host, forget_command(host))}"
+            return f"{unmount_problem}. {unmount_advice(host, forget_host_command(host))}"
         if stuck_instance := self._stuck_instance(host):
             return (
                 f"{stuck_instance} on {host} was killed, and does not end. Its writes may hang."
-                f" Restart that machine, or forget it with {forget_command(host)}"
+                f" Restart that machine, or forget it with {forget_host_command(host)}"
             )
         return f"it waits until {host} offers it, which happens when nothing uses it any more"
 
@@ -161,7 +161,7 @@ class UninstallProgress:
         since = silent_since.strftime("%Y-%m-%d %H:%M:%S UTC")
         at_least = "" if host in self._last_contact else "at least "
         silence = f"{host} has been silent since {at_least}{since}"
-        give_up = f"mark its agent gone in Mesos, or forget it with {forget_command(host)}"
+        give_up = f"mark its agent gone in Mesos, or forget it with {forget_host_command(host)}"
         if writers := describe_writers_on_host(self._ledger, host):
             return (
                 f"{silence}, and there {writers}. Bring it back, or make sure that the task has"
@@ -178,7 +178,7 @@ class UninstallProgress:
         stuck_names = [
             retired.pod
             for retired in retired_on_host(self._ledger, host)
-            if is_stuck(self._ledger, retired, self._started_at, self._now)
+            if is_kill_stuck(self._ledger, retired, self._started_at, self._now)
         ]
         return min(stuck_names, default=None)
 
@@ -190,8 +190,8 @@ class UninstallProgress:
         """
         problems = []
         for retired in retired_on_host(self._ledger, host):
-            if may_write(self._ledger, retired.former):
-                problem = left_mounted(self._ledger, retired.former)
+            if may_write(self._ledger, retired.former_record):
+                problem = why_still_mounted(self._ledger, retired.former_record)
                 if problem is None:
                     return None
                 problems.append(problem)

@@ -14,17 +14,23 @@ from dataclasses import dataclass, field
 
 from immutables import Map
 
-from holdfast.core.disruption.disruption_check import Refused
-from holdfast.core.evidence.known import Evidence
+from holdfast.core.disruption.disruption_check import RefusedStop
+from holdfast.core.evidence.service_evidence import Evidence
 from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.plans.explain import Explanation
 from holdfast.core.records.adoption import Adoption
-from holdfast.core.records.backups import BackupOf, BackupRecord, Finding, FindingKind
-from holdfast.core.records.drill_site import NO_SITE, DrillSite
+from holdfast.core.records.backup_runs import AllResults, BackupRunLog
+from holdfast.core.records.backups import (
+    BackupFinding,
+    BackupFindingKind,
+    BackupRecord,
+    BackupSubject,
+)
+from holdfast.core.records.drill_site import DEFAULT_DRILL_SITE, DrillSite
 from holdfast.core.records.drills import DrillRun
 from holdfast.core.records.encryption import Encryption
 from holdfast.core.records.leading import Switchover
-from holdfast.core.records.maintenance import Answered, Cordon
+from holdfast.core.records.maintenance import Cordon, InverseOfferAnswer
 from holdfast.core.records.moves import Evacuation, Move, MoveWait
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import Plan
@@ -33,8 +39,7 @@ from holdfast.core.records.policy import WITHOUT_POLICY, PolicyInForce
 from holdfast.core.records.replicated import Replicas
 from holdfast.core.records.restores import RestoreResult
 from holdfast.core.records.revisions import Revision
-from holdfast.core.records.runs import AllResults, RunLog
-from holdfast.core.records.sizes import OrderedSize
+from holdfast.core.records.sizes import SizeRequest
 from holdfast.core.records.task_records import Task
 from holdfast.core.records.triggers import TriggerRecord
 from holdfast.core.records.twins import Twin
@@ -42,7 +47,7 @@ from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.recovery.decision import RecoveryDecision
 from holdfast.core.roles.status import RoleStatus
 from holdfast.core.shortage import Shortage, Signer
-from holdfast.core.tasks.progress import Report
+from holdfast.core.tasks.progress import ProgressReport
 from holdfast.core.volumes.duplicate import Duplicate
 from holdfast.core.volumes.proposed import ProposedGrowth
 from holdfast.core.volumes.quarantined import Quarantined
@@ -60,59 +65,59 @@ STALLED_SECONDS = 120.0
 """An instance is stalled if it has waited this long for an agent, or to become ready."""
 
 _UNRELIABLE_BACKUP_KINDS = (
-    FindingKind.LATE,
-    FindingKind.NO_REPOSITORY,
-    FindingKind.TRIAL_FAILED,
-    FindingKind.AT_RISK,
+    BackupFindingKind.LATE,
+    BackupFindingKind.NO_REPOSITORY,
+    BackupFindingKind.TRIAL_FAILED,
+    BackupFindingKind.AT_RISK,
 )
 """The kinds of findings which mean that an operator should not rely on a backup."""
 
 
 @dataclass(frozen=True, slots=True)
-class Upkeep:
+class MaintenanceState:
     """The hosts that are in maintenance, and the instances that count as unavailable."""
 
     cordons: Mapping[str, Cordon] = field(default_factory=dict)
     """The hosts that an operator has closed with `maintenance start`, by hostname."""
-    answers: Mapping[str, Answered] = field(default_factory=dict)
+    inverse_offer_answers: Mapping[str, InverseOfferAnswer] = field(default_factory=dict)
     """The last answer to an inverse offer of each agent, by agent id."""
     down: Mapping[str, bool] = field(default_factory=dict)
     """The instances that count as down for `max-unavailable`. The value is True if the instance
     serves again, but has not yet been ready for `min-ready-secs`."""
-    going: Collection[str] = ()
+    may_go_down: Collection[str] = ()
     """The instances that may go down at any time: the scheduler has accepted an inverse offer for
     their agent, or Mesos reports nothing about their agent."""
-    since: Mapping[str, float] = field(default_factory=dict)
+    down_since: Mapping[str, float] = field(default_factory=dict)
     """For each instance in `down`, when the core first found it down."""
     unready: Collection[str] = ()
     """The running instances that fail a readiness check which they had passed before."""
-    overdue: Mapping[str, float] = field(default_factory=dict)
+    overdue_reports: Mapping[str, float] = field(default_factory=dict)
     """The instances whose executor has missed its periodic report, with the time of the last
     contact."""
-    refused: Mapping[str, Refused] = field(default_factory=dict)
+    refused_stops: Mapping[str, RefusedStop] = field(default_factory=dict)
     """By instance, the pending stop that the service's own `disruption-check` has refused."""
-    deactivated: Mapping[str, float] = field(default_factory=dict)
+    deactivated_agents: Mapping[str, float] = field(default_factory=dict)
     """The ids of the agents that are deactivated in Mesos, and since when."""
 
-    def doubts(self, name: str) -> bool:
+    def may_not_serve(self, name: str) -> bool:
         """Return whether the instance may not serve, although the records say that it runs."""
-        return name in self.unready or name in self.overdue
+        return name in self.unready or name in self.overdue_reports
 
 
 @dataclass(frozen=True, slots=True)
-class Link:
+class MesosLink:
     """How far the Mesos master has confirmed the recorded state of the tasks."""
 
-    changed: float = 0.0
+    changed_at: float = 0.0
     """When the subscription last began or ended."""
     reconciling: bool = False
     """Whether the reconciliation after a subscription or an update is still running."""
-    never_told: bool = False
+    awaits_task_list: bool = False
     """Whether this process has yet to complete its first implicit reconciliation. Until then,
     tasks may be running that the records lack."""
-    silent: Collection[str] = ()
+    silent_instances: Collection[str] = ()
     """The instances on agents whose tasks get no answer to a reconciliation."""
-    unrecorded: Collection[str] = ()
+    unrecorded_task_ids: Collection[str] = ()
     """The ids of the running tasks that no record knows."""
     awaits_master: bool = False
     """Whether the master has yet to report what happened while there was no subscription. Unlike
@@ -142,29 +147,29 @@ class View:
     retired: Mapping[str, Retired]
     """The reservations that instances have left, by the id of their record. Their volumes are kept
     until an operator destroys them."""
-    intents: Mapping[str, DestroyIntent]
+    destroy_intents: Mapping[str, DestroyIntent]
     """The operators' permissions to destroy a volume, by volume id."""
     quarantined: Mapping[str, Quarantined]
     """The resources that are reserved for the service but explained by no record, by id. They are
     kept and not used."""
-    orders: Mapping[str, PlanOverrides]
+    plan_overrides: Mapping[str, PlanOverrides]
     """What operators have paused, started or forced in each plan, by plan name."""
     counters: Mapping[str, int]
     """The core's metrics, by name."""
 
     # -- the snapshot, the scheduler and Mesos --------------------------------------------------
 
-    at: float = 0.0
+    taken_at: float = 0.0
     """When this snapshot was made."""
-    begun: float = 0.0
+    core_started_at: float = 0.0
     """When this scheduler began to work with the target."""
-    notes: Sequence[str] = ()
+    operator_notes: Sequence[str] = ()
     """Remarks for operators. They do not change the service's health."""
-    settings: LaunchSettings = field(default_factory=lambda: LaunchSettings("", "", 0, ""))
+    launch_settings: LaunchSettings = field(default_factory=lambda: LaunchSettings("", "", 0, ""))
     """The scheduler's settings for all launches, such as the executor's URL."""
-    link: Link = field(default_factory=Link)
+    mesos_link: MesosLink = field(default_factory=MesosLink)
     """How far the master has confirmed the recorded state of the tasks."""
-    former_ids: tuple[str, ...] = ()
+    former_framework_ids: tuple[str, ...] = ()
     """The ids that the framework had before its current one."""
     home_region: str | None = None
     """The region of the master's fault domain, if the master has one."""
@@ -172,23 +177,23 @@ class View:
     """The Mesos version of the master of the last subscription. Empty if it is not known."""
     agent_versions: Mapping[str, Version] = field(default_factory=dict)
     """The Mesos version of each agent that the scheduler has asked, by agent id."""
-    away: Map[str, float] = field(default_factory=Map)
+    unreachable_agents: Map[str, float] = field(default_factory=Map)
     """The ids of the unreachable agents, and since when they are unreachable."""
-    files: Mapping[str, str] = field(default_factory=dict)
+    stored_files: Mapping[str, str] = field(default_factory=dict)
     """The content of the small files that operators have stored, by file name."""
 
     # -- the definition and its updates ---------------------------------------------------------
 
-    deployed: str | None = None
+    deployed_config_id: str | None = None
     """The config id under which all instances were last deployed. None until the first
     deployment is complete."""
     updating: bool = False
     """Whether the target is an update: the service had been deployed before the target was set."""
-    refused: Sequence[str] = ()
+    definition_errors: Sequence[str] = ()
     """Why a changed svc.yml was refused, and so is not the target."""
-    failing: Mapping[str, str] = field(default_factory=dict)
+    update_failures: Mapping[str, str] = field(default_factory=dict)
     """The instances that the running update makes fail, and how. The update stops for them."""
-    held: bool = False
+    ready_made_update_waits: bool = False
     """Whether this Holdfast release ships a newer definition of this ready-made service, which is
     applied only on an operator's command."""
     present_settings: PresentSettings | None = None
@@ -196,12 +201,12 @@ class View:
     hosts many services."""
     revisions: Sequence[Revision] = ()
     """The history of the definition: its numbered changes."""
-    undone: Undone | None = None
+    undone_values: Undone | None = None
     """The values that the last revision has reset, because a scheduler started with an older file.
     None if it has reset no value."""
     uninstalling: Uninstalling | None = None
     """The record of the uninstall. None if the service is not being uninstalled."""
-    uninstall_blocked: Sequence[str] = ()
+    uninstall_blockers: Sequence[str] = ()
     """A message for each host or storage that blocks the uninstall: why, and what to do."""
 
     # -- plans and instances --------------------------------------------------------------------
@@ -210,22 +215,22 @@ class View:
     """All plans, with the status of their steps. They are derived when they are first read."""
     explanations: Mapping[str, Explanation] = field(default_factory=dict)
     """Why each waiting instance is not running yet, by instance."""
-    starting: Mapping[str, float] = field(default_factory=dict)
+    starting_since: Mapping[str, float] = field(default_factory=dict)
     """The instances that have no agent yet or are not ready yet, and since when they wait."""
     paused: Mapping[str, frozenset[str]] = field(default_factory=dict)
     """The names of the tasks that an operator has paused, by instance."""
-    verdicts: Mapping[str, RecoveryDecision] = field(default_factory=dict)
+    recovery_decisions: Mapping[str, RecoveryDecision] = field(default_factory=dict)
     """For each failed instance, whether it waits, is replaced or fails over, and when."""
     disaster: str | None = None
     """A description of what is lost, if so much is lost at once that automatic replacement is
     stopped. Otherwise None."""
-    upkeep: Upkeep = field(default_factory=Upkeep)
+    maintenance: MaintenanceState = field(default_factory=MaintenanceState)
     """The hosts in maintenance, and the instances that count as unavailable."""
     evidence: Evidence = field(default_factory=Evidence)
     """What executors have reported about their volumes and their health and readiness checks."""
-    triggers: Mapping[str, TriggerRecord] = field(default_factory=dict)
+    trigger_records: Mapping[str, TriggerRecord] = field(default_factory=dict)
     """The record of each plan that has `triggers` and so starts by itself, by plan name."""
-    plan_waits: Mapping[str, str] = field(default_factory=dict)
+    triggered_plan_waits: Mapping[str, str] = field(default_factory=dict)
     """What each such plan waits for while it is due or running, by plan name."""
     announced: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     """The running operations that have no record, such as a certificate renewal: a description by
@@ -233,27 +238,27 @@ class View:
 
     # -- endpoints ------------------------------------------------------------------------------
 
-    roles: Mapping[str, RoleStatus] = field(default_factory=dict)
+    endpoint_roles: Mapping[str, RoleStatus] = field(default_factory=dict)
     """Which instance leads each endpoint, such as a database's primary, as far as that is known."""
     switchovers: Sequence[Switchover] = ()
     """The latest planned changes of a leader, the oldest first."""
-    clashes: Mapping[str, str] = field(default_factory=dict)
+    name_clashes: Mapping[str, str] = field(default_factory=dict)
     """A warning for each DNS or backend name that leads to no task, because it is claimed twice."""
 
     # -- volumes --------------------------------------------------------------------------------
 
-    used: Mapping[str, VolumeUse] = field(default_factory=dict)
+    volume_use: Mapping[str, VolumeUse] = field(default_factory=dict)
     """The last measured use of each volume, by volume id. Unmeasured volumes are absent."""
-    sizes: Mapping[str, OrderedSize] = field(default_factory=dict)
+    sizes: Mapping[str, SizeRequest] = field(default_factory=dict)
     """The sizes that were set for volumes by a command or a growth rule, beyond svc.yml."""
-    growth: Sequence[ProposedGrowth] = ()
+    proposed_growth: Sequence[ProposedGrowth] = ()
     """The volumes that grow as soon as an operator agrees."""
     replicas: Replicas = field(default_factory=Replicas)
     """The replicated volumes, which are images in Ceph, and the state of their storage."""
     duplicates: Mapping[str, Duplicate] = field(default_factory=dict)
     """The recorded reservations that another host offers, such as a cloned machine. The key is
     the id of the duplicate."""
-    given_up: Collection[str] = ()
+    given_up_ids: Collection[str] = ()
     """The ids of the tasks and reservations that were given up on purpose, and may still exist."""
 
     # -- moves, which copy an instance's data to another agent and start the instance there -----
@@ -262,7 +267,7 @@ class View:
     """The last move of each instance, by instance."""
     move_waits: Mapping[str, MoveWait] = field(default_factory=dict)
     """What each waiting move waits for, by instance."""
-    barred_moves: Collection[str] = ()
+    forbidden_moves: Collection[str] = ()
     """The instances whose last move names a host that the operator's policy forbids."""
     doubted_moves: Collection[str] = ()
     """The instances that may already use the target of their move, although the records do not
@@ -272,67 +277,67 @@ class View:
 
     # -- backups --------------------------------------------------------------------------------
 
-    backups: Mapping[str, BackupRecord] = field(default_factory=dict)
+    backup_records: Mapping[str, BackupRecord] = field(default_factory=dict)
     """When each backup of svc.yml was last made and tested, by the name of its plan."""
-    runs: Mapping[str, RunLog] = field(default_factory=dict)
+    backup_runs: Mapping[str, BackupRunLog] = field(default_factory=dict)
     """The last runs of each plan that makes or tests backups, by plan name."""
     results: AllResults = field(default_factory=dict)
     """The results of each instance in those runs, by (plan name, instance)."""
-    findings: Sequence[Finding] = ()
+    backup_findings: Sequence[BackupFinding] = ()
     """The problems of backups and their repositories, and remarks on them."""
-    repositories_checked: float | None = None
+    repositories_checked_at: float | None = None
     """When the scheduler last checked the backup repositories. 0 if it has not checked them yet,
     and None if it has no repository."""
-    restored: Mapping[str, RestoreResult] = field(default_factory=dict)
+    restore_results: Mapping[str, RestoreResult] = field(default_factory=dict)
     """How the last restore of each instance has ended, by instance."""
-    progress: Mapping[str, Report] = field(default_factory=dict)
+    task_progress: Mapping[str, ProgressReport] = field(default_factory=dict)
     """The latest progress of each task that backs up, restores or copies data, by task id."""
 
     # -- secrets and policies -------------------------------------------------------------------
 
     shortage: Shortage = field(default_factory=Shortage)
     """The secrets, keys and certificates that the scheduler cannot deliver to tasks."""
-    short_since: float = 0.0
+    shortage_changed_at: float = 0.0
     """When `shortage` last changed. 0 if this core has not received a change."""
     signer: Signer | None = None
     """The certificate authority that signs the tasks' TLS certificates, if any are needed."""
-    policy: Policy = DEFAULT_POLICY
+    admission_policy: Policy = DEFAULT_POLICY
     """What a definition may do, such as which shell commands may run on the scheduler's machine."""
     policy_in_force: PolicyInForce = WITHOUT_POLICY
     """The operator's rules from the file of `--policy`, and any problem with that file."""
-    policy_changed: float = 0.0
+    policy_changed_at: float = 0.0
     """When this scheduler last saw the rules of that file change."""
 
     # -- adoption, which takes over the instances of dcos-commons or Marathon in place ----------
 
     adoption: Adoption | None = None
     """The record of the adoption. None if there is no adoption."""
-    twins: Sequence[Twin] = ()
+    adoption_twins: Sequence[Twin] = ()
     """The second copies that the old scheduler has made of adopted instances."""
-    adoption_waits: str = ""
+    adoption_wait_reason: str = ""
     """Why the adoption does not continue. "" if it does not wait."""
-    adoption_lost: Mapping[str, str] = field(default_factory=dict)
+    adoption_lost_volumes: Mapping[str, str] = field(default_factory=dict)
     """For each instance whose agent lacks one of its volumes: which volume, and what to do."""
 
     # -- drills, which cause a failure on purpose -----------------------------------------------
 
-    drills: Sequence[DrillRun] = ()
+    drill_runs: Sequence[DrillRun] = ()
     """The stored runs of drills, the oldest first. Only the last run can be in progress."""
-    drill_site: DrillSite = NO_SITE
+    drill_site: DrillSite = DEFAULT_DRILL_SITE
     """What the scheduler's process offers for drills, such as a standby scheduler."""
-    drill_wait: str = ""
+    drill_wait_reason: str = ""
     """Why a scheduled drill that is due does not begin. "" if no drill waits."""
 
     @property
     def cordons(self) -> Mapping[str, Cordon]:
         """The hosts that an operator has closed for maintenance, by hostname."""
-        return self.upkeep.cordons
+        return self.maintenance.cordons
 
     @property
-    def drill(self) -> DrillRun | None:
+    def running_drill(self) -> DrillRun | None:
         """The drill that is in progress, or None."""
-        if self.drills and self.drills[-1].is_running:
-            return self.drills[-1]
+        if self.drill_runs and self.drill_runs[-1].is_running:
+            return self.drill_runs[-1]
         return None
 
     @property
@@ -343,53 +348,53 @@ class View:
     @property
     def domains(self) -> Domains:
         """The DNS domains of the tasks."""
-        return self.settings.domains
+        return self.launch_settings.domains
 
     @property
-    def backup_faults(self) -> dict[BackupOf, str]:
+    def unreliable_backups(self) -> dict[BackupSubject, str]:
         """The backups that an operator should not rely on, each with the reason."""
         return {
-            finding.of: finding.text
-            for finding in self.findings
+            finding.subject: finding.text
+            for finding in self.backup_findings
             if finding.kind in _UNRELIABLE_BACKUP_KINDS
         }
 
     @property
-    def use_history(self) -> dict[str, tuple[tuple[int, float], ...]]:
+    def volume_use_history(self) -> dict[str, tuple[tuple[int, float], ...]]:
         """The (time, used MB) samples of the last hours, by volume id.
 
         This is costly: each access unpacks the samples of all volumes.
         """
         return {
-            volume_id: tuple(volume.history.uses())
+            volume_id: tuple(volume.history.used_mb_over_time())
             for volume_id, volume in self.evidence.volumes.items()
         }
 
-    def missing_key(self, volume_id: str, encryption: Encryption) -> str | None:
+    def why_key_missing(self, volume_id: str, encryption: Encryption) -> str | None:
         """Return why the key of an encrypted volume is missing, or None if it is not missing.
 
         Before its first step a scheduler has not searched for any key, so no key counts as missing.
         """
-        has_searched_for_keys = self.short_since or self.at > self.begun
+        has_searched_for_keys = self.shortage_changed_at or self.taken_at > self.core_started_at
         if not has_searched_for_keys:
             return None
         return self.shortage.keys.why_missing(volume_id, encryption) or None
 
-    def waiting_commands(self) -> list[str]:
+    def commands_awaiting_permission(self) -> list[str]:
         """Return a message for each shell command of svc.yml that the scheduler may not run yet."""
         if self.uninstalling is not None:
             return []
-        return self.policy.waiting(self.service)
+        return self.admission_policy.waiting(self.service)
 
-    def stalled(self) -> dict[str, float]:
+    def stalled_instances(self) -> dict[str, float]:
         """Return the instances that have tried to start for too long, with the seconds so far.
 
         Paused instances are left out, and so are instances that the target does not have any more.
         """
         count_by_type = {spec.type: spec.count for spec in self.service.pods}
         seconds_by_instance = {}
-        for name, since in self.starting.items():
-            seconds = self.at - since
+        for name, since in self.starting_since.items():
+            seconds = self.taken_at - since
             if seconds < STALLED_SECONDS or name in self.paused:
                 continue
             pod_type, index = type_and_index(name)
@@ -397,6 +402,6 @@ class View:
                 seconds_by_instance[name] = seconds
         return seconds_by_instance
 
-    def launched_as(self, pod: Pod, task: Task) -> PodSpec:
+    def spec_at_launch(self, pod: Pod, task: Task) -> PodSpec:
         """Return the pod's specification from the definition that the task was launched with."""
         return self.configs.get(task.config_id, self.service).pod(pod.type)

@@ -29,7 +29,7 @@ class Askers:
         self._agents = AgentInspector(
             leader.agent_access, post, lambda: (master_url() or "").startswith("https://")
         )
-        self._checks = DisruptionAsker(post, lambda name: view().services[name].policy)
+        self._checks = DisruptionAsker(post, lambda name: view().services[name].admission_policy)
         self._quotas = QuotaAsker(leader.access, master_url, post)
         self._relabeller = Relabeller(leader.access, master_url, post)
         self._old = OldSchedulerAsker(prepared.surveyor, post)
@@ -37,10 +37,10 @@ class Askers:
         self._storage = StorageAskers(post, leader.storage)
         self._switchovers = SwitchoverCommands(prepared.executors, leader.server.run_soon, post)
         self.faults = FaultCommands(
-            post, lambda name: view().services.get(name, view()).policy, leader.playground
+            post, lambda name: view().services.get(name, view()).admission_policy, leader.playground
         )
 
-    def ask(self, question: ef.Question) -> None:
+    def ask(self, question: ef.ExternalRequest) -> None:
         """Ask, and return at once."""
         match question:
             case ef.InspectAgent():

@@ -18,8 +18,8 @@ from holdfast.api.auth.settings import ApiSettings
 from holdfast.api.server.server import ApiServer
 from holdfast.backup.repositories import BadRepositories, Repositories, read_repositories
 from holdfast.core.framework.config import Framework, framework_of
-from holdfast.core.records.load import decoded_ahead
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.load import predecode_record
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.daemon import credentials_dir
 from holdfast.daemon.exposed import close_memory, refuse_password, warnings
 from holdfast.daemon.leader import Leader
@@ -346,7 +346,7 @@ def _run(options: Options, refused: RefusedInputs) -> None:
     except (InputError, MesosSettingsError) as error:
         raise Fatal(str(error), EXIT_BAD_INPUT) from error
     ending = Ending()
-    ending.on_signals()
+    ending.install_signal_handlers()
     usual = _zookeeper(framework.zookeeper)
     records = _zookeeper(options.zookeeper or framework.zookeeper)
     zk_login = zk_login or (records.auth if records.hosts == usual.hosts else None)
@@ -378,7 +378,7 @@ def _run(options: Options, refused: RefusedInputs) -> None:
         auth=zk_auth,
         tls=zk_tls,
         lock=lock,
-        prepare=decoded_ahead,
+        prepare=predecode_record,
     )
     account = access.account if isinstance(access.account, ServiceAccount) else None
     monitor = Monitor(

@@ -11,8 +11,8 @@ from threading import Event
 import structlog
 
 from holdfast.core.framework.config import Framework
-from holdfast.core.placement.owner import FRAMEWORK_ID, SERVICE
-from holdfast.core.tasks.presence import Claim, claims, foreign_claims
+from holdfast.core.placement.owner import FRAMEWORK_ID_LABEL, SERVICE_LABEL
+from holdfast.core.tasks.presence import ServiceTrace, find_foreign_traces, find_own_traces
 from holdfast.engine.exit import EXIT_ALREADY_THERE, EXIT_REFUSED_BY_MASTER, Fatal
 from holdfast.mesos.access import Access
 from holdfast.mesos.backoff import Backoff
@@ -62,9 +62,9 @@ class FirstStart:
     remedy: Callable[[], str] = lambda: ""
     """Tells whether the records can be made again, if it is refused."""
 
-    def claims(self, presence: Presence) -> tuple[Claim, ...]:
+    def claims(self, presence: Presence) -> tuple[ServiceTrace, ...]:
         """Return what exists of the service in Mesos."""
-        return claims(presence, self.framework.name, self.service, self.begun)
+        return find_own_traces(presence, self.framework.name, self.service, self.begun)
 
     def refusal(self, presence: Presence) -> str | None:
         """Return why it must not subscribe, or why its uninstall is not complete; None if it may
@@ -79,7 +79,7 @@ class FirstStart:
                 claim for claim in found if claim.framework_id in living and not claim.abandoned
             )
         else:
-            found += foreign_claims(presence, self.framework.name, self.framework.principal)
+            found += find_foreign_traces(presence, self.framework.name, self.framework.principal)
             found = tuple(claim for claim in found if claim.framework_id not in self.ignored)
             if any(claim.made_by for claim in found) and not self._has_own(presence):
                 return _told_of_foreign(self.framework.name, found, "add")
@@ -89,9 +89,9 @@ class FirstStart:
         """Return whether Holdfast has reserved anything for it, so that its records are lost."""
         ids = {claim.framework_id for claim in self.claims(presence)}.difference(self.ignored)
         labels = (item.resource.labels for item in presence.held)
-        return any(SERVICE in each and each.get(FRAMEWORK_ID) in ids for each in labels)
+        return any(SERVICE_LABEL in each and each.get(FRAMEWORK_ID_LABEL) in ids for each in labels)
 
-    def _told(self, found: Sequence[Claim]) -> str:
+    def _told(self, found: Sequence[ServiceTrace]) -> str:
         name, listed = self.framework.name, _listed(found)
         where = (
             "Start this scheduler with the ZooKeeper that has its records (--zookeeper, "
@@ -128,7 +128,7 @@ class FirstStart:
         )
 
 
-def _told_of_foreign(name: str, found: Sequence[Claim], how: str) -> str:
+def _told_of_foreign(name: str, found: Sequence[ServiceTrace], how: str) -> str:
     return (
         f"{name} was not started: another scheduler has volumes for a service "
         f"with this name or principal:{_listed(found)}\nThe service would start with empty "
@@ -138,11 +138,11 @@ def _told_of_foreign(name: str, found: Sequence[Claim], how: str) -> str:
     )
 
 
-def _listed(found: Sequence[Claim]) -> str:
+def _listed(found: Sequence[ServiceTrace]) -> str:
     return "".join(f"\n  framework {one.framework_id}: {one.text}" for one in found)
 
 
-def _flags(found: Sequence[Claim]) -> str:
+def _flags(found: Sequence[ServiceTrace]) -> str:
     return " ".join(dict.fromkeys(f"--ignore-framework {one.framework_id}" for one in found))
 
 
@@ -197,7 +197,7 @@ def why_not_added(
     Services can be added while a master or an agent is away, so only volumes that are seen count.
     """
     try:
-        foreign = foreign_claims(ask_presence(access, url()), name, to.principal)
+        foreign = find_foreign_traces(ask_presence(access, url()), name, to.principal)
     except NoInventory as error:
         log.warning(f"cannot check whether another scheduler has volumes of {name}: {error}")
         return None

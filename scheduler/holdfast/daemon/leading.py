@@ -14,7 +14,7 @@ from holdfast.api.server.server import AddressError
 from holdfast.core.events import Event, Subscribed
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.launch.executor_release import running_releases
-from holdfast.core.records.handover import why_in_doubt
+from holdfast.core.records.handover import why_records_unproven
 from holdfast.core.records.load import BadRecord
 from holdfast.daemon import watchers
 from holdfast.daemon.askers import Askers
@@ -63,7 +63,7 @@ def _notifier(
     leader: Leader, core: FrameworkScheduler, stored: Mapping[str, Record]
 ) -> Notifier | None:
     """Return what sends notifications. Return None if there are no routes for them."""
-    if leader.sender is None or core.ended:
+    if leader.sender is None or core.has_ended:
         return None
     vitals = leader.monitor.vitals
     routes, send = leader.sender.routes, leader.sender.send
@@ -105,7 +105,7 @@ def _connect(
             heard,
             lambda report: engine.reported(report),
             ending,
-            lambda: core.deregisters,
+            lambda: core.is_deregistering,
         ),
         framework_id=core.framework_id,
         ignored=options.mesos.ignore_framework,
@@ -126,7 +126,7 @@ def _connect(
         follower=notifier,
         seal=lambda: leader.store.seal(core.confirms_records),
     )
-    leader.monitor.clock, leader.monitor.behind_since = engine.now, engine.behind_since
+    leader.monitor.clock, leader.monitor.behind_since = engine.now, engine.lagging_since
     leader.monitor.master_silence = connection.owed
     leader.prepared.awaited.came(engine, connection)
     return engine, connection, askers
@@ -146,7 +146,7 @@ def _run(
 
     def store() -> None:
         leader.records.store_conversion()
-        if options.uninstall and not core.ended:
+        if options.uninstall and not core.has_ended:
             engine.cycle(())  # Nobody must read that it has begun before that is stored.
 
     try:
@@ -167,7 +167,7 @@ def _run(
         reporter.start()
     watchers.watch_zookeeper(leader)
     watchers.watch_policy(leader, engine, policy)
-    if core.launches:
+    if core.may_launch:
         watchers.watch_agents(leader, engine, connection)
         watchers.watch_repositories(leader, engine, policy)
     if delivery and delivery.keyring.mirror:
@@ -175,7 +175,7 @@ def _run(
     try:
         if first is not None:
             await_presence(first, leader.access, leader.detector, ending.stop)
-        if not core.ended and not ending.stop.is_set():
+        if not core.has_ended and not ending.stop.is_set():
             # Mesos must not know the framework before there are records.
             engine.cycle(first_events)
             connection.start()
@@ -197,7 +197,7 @@ def _run(
 def _log_handover(leader: Leader) -> None:
     if not leader.store.stood_by:
         return
-    if why := why_in_doubt(leader.store.handover):
+    if why := why_records_unproven(leader.store.handover):
         log.info(f"the records could be outdated: {why}. Instances wait a second for offers")
     else:
         log.info("the former leader has confirmed that the records are current")

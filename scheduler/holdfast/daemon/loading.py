@@ -9,19 +9,19 @@ import structlog
 
 from holdfast.backup.records import replacing
 from holdfast.backup.repositories import NONE
-from holdfast.core.backups.choice import first_sources, maker_of
+from holdfast.core.backups.choice import choose_for_new_service, source_service_of
 from holdfast.core.errors import CannotRestore
 from holdfast.core.framework.guardrails import stored_policy
 from holdfast.core.framework.load import MULTI_PATH
 from holdfast.core.framework.scheduler import FrameworkScheduler
-from holdfast.core.framework.uninstall import uninstalls_many
+from holdfast.core.framework.uninstall import is_uninstalling_many_services
 from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.records.adoption import ADOPTION_PATH
 from holdfast.core.records.framework_ids import FRAMEWORK_PATH
 from holdfast.core.records.load import is_being_uninstalled
 from holdfast.core.records.pods import BackupSource
 from holdfast.core.records.policy import PolicyInForce
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.daemon.first_start import FirstStart, await_presence
 from holdfast.daemon.idle_options import idle_options, refuse_incomplete
 from holdfast.daemon.leader import Leader, new_id
@@ -121,7 +121,7 @@ def load_core(
 ) -> FrameworkScheduler:
     """Return the core with the services in the records, or a new one. Raises Fatal."""
     name, start = leader.framework.name, None if leader.many else _start(leader, stored)
-    many = MULTI_PATH in stored or uninstalls_many(stored)
+    many = MULTI_PATH in stored or is_uninstalling_many_services(stored)
     if start is not None and many:
         raise Fatal(
             f"The records of {name} belong to a framework with many services. Nothing was"
@@ -143,11 +143,11 @@ def load_core(
     framework = replace(
         leader.framework,
         allowed_commands=frozenset(leader.options.allow_command),
-        records=(leader.prepared.repositories or NONE).records,
+        records_repository=(leader.prepared.repositories or NONE).records,
     )
     find = leader.prepared.backup_store.lister.find
     if start is not None and not stored and not leader.options.uninstall:
-        require_guardrails(start.definition, policy.site, framework.records)
+        require_guardrails(start.definition, policy.site, framework.records_repository)
         require_folders(start.definition, find, policy.site)
         start = for_installation(start, leader.prepared.images, policy.site)
     elif start is not None and not leader.options.uninstall:
@@ -163,8 +163,8 @@ def load_core(
             scheduler=leader.scheduler,
             start=start,
             limit=leader.options.reserve_discipline,
-            conduct=replace(
-                leader.settings.conduct,
+            core_settings=replace(
+                leader.settings.core_settings,
                 renew_before=leader.options.secrets.renew_before,
                 repositories=(leader.prepared.repositories or NONE).allowed(start is None),
                 storages=leader.storage.allowed(),
@@ -209,8 +209,8 @@ def _sources(
     service = start.definition
     find = leader.prepared.backup_store.lister.find
     try:
-        found = find(service, maker_of(service, options.from_backup))
-        begins = first_sources(
+        found = find(service, source_service_of(service, options.from_backup))
+        begins = choose_for_new_service(
             service, options.from_backup, options.from_time or "", found, time.time(), policy
         )
     except CannotRestore as error:
@@ -218,7 +218,7 @@ def _sources(
         raise Fatal(text, EXIT_BAD_INPUT) from error
     for name, source in begins.sources.items():
         log.info(f"{name} begins with backup {source.snapshot}")
-    for note in begins.notes:
+    for note in begins.warnings:
         log.warning(note)
     return begins.sources
 
@@ -243,14 +243,14 @@ def load_delivery(
     leader: Leader, core: FrameworkScheduler, stored: Mapping[str, Record]
 ) -> Delivery | None:
     """Return what delivers secrets. Return None if the framework has ended."""
-    if core.ended:
+    if core.has_ended:
         return None
     known = leader.prepared.repositories
     mirror = KeyMirror(known.records) if known is not None and known.records else None
     if mirror and (leader.options.rebuild, leader.options.restore_records) != (None, None):
         mirror.need()  # such records may not know of all encrypted volumes
     try:
-        if not core.launches:  # keys still go with their volumes
+        if not core.may_launch:  # keys still go with their volumes
             keyring = leader.options.secrets.keyring(leader.framework.name, stored, mirror)
             return Delivery(None, None, keyring=keyring)
         return leader.options.secrets.delivery(

@@ -6,7 +6,7 @@ from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
-from holdfast.core.records.starts import SchedulerStart, same
+from holdfast.core.records.scheduler_starts import SchedulerStart, is_same_definition
 from holdfast.daemon import package_placement
 from holdfast.daemon.package_placement import PLACEMENT
 from holdfast.daemon.settings import Settings
@@ -116,7 +116,9 @@ class OwnDefinition:
             with suppress(ServiceError):  # those releases refused these values
                 read = self._definition(given, in_use=True, escapes=False)
                 former = self._settings.applied_to(read.spec)
-                if same(former, running) or (last and same(former, last.definition)):
+                if is_same_definition(former, running) or (
+                    last and is_same_definition(former, last.definition)
+                ):
                     return former
         return None
 
@@ -140,7 +142,7 @@ class OwnDefinition:
         choices = [with_staying(self._text, self._environment, with_all_keys(s)) for s in known]
         tried = [self._tried(variables) for variables in choices]
         for spec, variables, found in zip(known, choices, tried, strict=True):
-            if found is not None and same(found, spec):
+            if found is not None and is_same_definition(found, spec):
                 return variables
         is_no_order = last is None or self._shipped not in ("", last.shipped)
         if tried[0] is None and is_no_order:  # it must lead all the same

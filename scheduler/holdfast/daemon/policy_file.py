@@ -62,7 +62,7 @@ class PolicyFile:
         except BadPolicy as error:  # such as for a key of cosign that this machine lacks
             former = PolicyInForce(SitePolicy(lost=True), stored)
             trouble += f". The stored policy cannot be used either: {_in_words(error)}"
-        self.in_force = replace(former, trouble=trouble, since=now)
+        self.in_force = replace(former, file_problem=trouble, since=now)
         return self.in_force
 
     def look(self, now: float) -> bool:
@@ -74,11 +74,11 @@ class PolicyFile:
             last, self._last = self._last, None
             self._last = self._read(self._path)
             file = PolicyText(str(self._path), self._last)
-            if self._last == last and (file != before.file or before.trouble):
+            if self._last == last and (file != before.file or before.file_problem):
                 self.in_force = _parsed(file)
         except BadPolicy as error:
-            since = before.since if before.trouble else now
-            self.in_force = replace(before, trouble=_in_words(error), since=since)
+            since = before.since if before.file_problem else now
+            self.in_force = replace(before, file_problem=_in_words(error), since=since)
         return self.in_force != before
 
     def watch(

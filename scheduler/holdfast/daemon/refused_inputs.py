@@ -12,7 +12,7 @@ from pathlib import Path
 
 import structlog
 
-from holdfast.core.conditions.vitals import Failing
+from holdfast.core.conditions.vitals import BackgroundFailure
 from holdfast.core.framework.load import LEADERS_PATH, MULTI_PATH
 from holdfast.daemon.own_definition import Peek
 from holdfast.daemon.settings import ESSENTIAL
@@ -71,12 +71,12 @@ class RefusedInputs:
             log.error(f"{reason}\nThis scheduler goes on with the stored definition, if any")
         self._logged = len(self._reasons)
 
-    def failing(self) -> Failing | None:
+    def failing(self) -> BackgroundFailure | None:
         """Return the reasons in one line, for the condition. Safe from any thread."""
         if not self._reasons:
             return None
         line = " ".join(without_logins(". ".join(self._reasons), anywhere=True).split())
-        return Failing(self._since, line[:MOST_CHARACTERS])
+        return BackgroundFailure(self._since, line[:MOST_CHARACTERS])
 
 
 @contextmanager

@@ -5,8 +5,8 @@ from os.path import lexists
 from pathlib import Path
 
 from holdfast.core.framework.config import Framework
-from holdfast.core.framework.guard import are_confusable
-from holdfast.core.placement.owner import roles
+from holdfast.core.framework.guard import share_task_ids_or_role
+from holdfast.core.placement.owner import required_roles
 from holdfast.engine.exit import EXIT_BAD_INPUT, Fatal
 from holdfast.inputs.env_file import read_env_file
 from holdfast.inputs.problems import InputError, Problem, Warn
@@ -41,7 +41,7 @@ def read_services(
     except (InputError, ServiceError) as error:
         raise _bad(folder, str(error)) from error
     for (one, (_, spec)), (other, (_, its)) in combinations(services.items(), 2):
-        if are_confusable(spec, its, roles(its)):
+        if share_task_ids_or_role(spec, its, required_roles(its)):
             why = f"{one} and {other} have the same service, or share a role; remove one"
             raise _bad(folder, why)
     return list(services.values())
@@ -75,7 +75,7 @@ def _service(folder: Path, framework: Framework, warn: Warn) -> tuple[Hosted, Se
     if names := undecided(text, variables):
         raise ServiceError(source, [Problem(0, "", why_undecided(names))])
     hosted = Hosted(read.name, text, variables, files)
-    spec = framework.service(hosted, in_use=True)
+    spec = framework.parse_hosted_service(hosted, in_use=True)
     require_admission(spec, None, Source.FILE, framework.policy)
     return hosted, spec
 

@@ -11,8 +11,8 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 
 from holdfast.core.launch.paused import SLEEP
-from holdfast.core.placement.owner import USUAL_SHARE, ExecutorShare
-from holdfast.core.settings import USUAL, CoreSettings
+from holdfast.core.placement.owner import DEFAULT_EXECUTOR_SHARE, ExecutorShare
+from holdfast.core.settings import DEFAULT_CORE_SETTINGS, CoreSettings
 from holdfast.core.tasks.reconciler import PERIOD
 from holdfast.core.tasks.status import DEFAULT_BACKOFF, CrashBackoff
 from holdfast.inputs.units import CPUS, MEGABYTES, MILLISECONDS, SECONDS, Unit, hint
@@ -101,9 +101,9 @@ class Settings:
     space: str = "/"
     app: str | None = None
     app_version: float = 0.0
-    executor: ExecutorShare = USUAL_SHARE
+    executor: ExecutorShare = DEFAULT_EXECUTOR_SHARE
     domains: Domains = USUAL_DOMAINS
-    conduct: CoreSettings = USUAL
+    core_settings: CoreSettings = DEFAULT_CORE_SETTINGS
     pause_command: str = SLEEP
     package: Package = NO_PACKAGE
     statsd: StatsdTarget | None = None
@@ -147,14 +147,14 @@ def read_settings(environment: Mapping[str, str]) -> Settings:
         app=read.text("MARATHON_APP_ID") or None,
         app_version=read.moment("MARATHON_APP_VERSION"),
         executor=ExecutorShare(
-            read.number("EXECUTOR_CPUS", USUAL_SHARE.cpus, CPUS, above=0.0),
-            read.number("EXECUTOR_MEM_MB", USUAL_SHARE.memory_mb, MEGABYTES, above=0.0),
+            read.number("EXECUTOR_CPUS", DEFAULT_EXECUTOR_SHARE.cpus, CPUS, above=0.0),
+            read.number("EXECUTOR_MEM_MB", DEFAULT_EXECUTOR_SHARE.memory_mb, MEGABYTES, above=0.0),
         ),
         domains=Domains(
             read.domain("SERVICE_TLD", USUAL_DOMAINS.tasks),
             read.domain("VIP_TLD", USUAL_DOMAINS.vips),
         ),
-        conduct=_conduct(read),
+        core_settings=_core_settings(read),
         pause_command=read.text("PAUSE_OVERRIDE_CMD") or SLEEP,
         package=Package(
             read.text("PACKAGE_NAME"),
@@ -182,7 +182,7 @@ def ignored(environment: Mapping[str, str]) -> dict[str, str]:
     return {name: why for name, why in IGNORED.items() if name in environment}
 
 
-def _conduct(read: "_Reader") -> CoreSettings:
+def _core_settings(read: "_Reader") -> CoreSettings:
     # Read even if unused, so that errors are reported now.
     asked = CrashBackoff(
         first=read.number("FRAMEWORK_INITIAL_BACKOFF", 60.0, SECONDS, above=0.0),
@@ -195,7 +195,7 @@ def _conduct(read: "_Reader") -> CoreSettings:
     )
     return CoreSettings(
         backoff=asked if read.truth("ENABLE_BACKOFF", False) else DEFAULT_BACKOFF,
-        reconciliation=period / 1000.0,
+        reconciliation_seconds=period / 1000.0,
         suppress=not read.truth("DISABLE_SUPPRESS", False),
     )
 

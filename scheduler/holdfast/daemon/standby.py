@@ -145,7 +145,7 @@ class Prepared:
                 why_not_added=lambda name: why_not_added(
                     name, framework, ignored, access, lambda: self.awaited.master_url
                 ),
-                first_look=self.surveyor.first_look,
+                first_look=self.surveyor.initial_survey,
                 images=self.images,
             )
             return create_app(context, credentials, names)

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from holdfast.backup.tool_folders import FindBackups, folder_refusals
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.daemon.own_definition import Peek
 from holdfast.daemon.start_images import service_to_update
 from holdfast.engine.exit import EXIT_BAD_INPUT, Fatal

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import structlog
 
-from holdfast.core.records.starts import SchedulerStart, StartMeaning, meaning
+from holdfast.core.records.scheduler_starts import SchedulerStart, StartMeaning, meaning_of_start
 from holdfast.daemon.own_definition import Peek
 from holdfast.daemon.starting import stored_service
 from holdfast.engine.exit import EXIT_BAD_INPUT, Fatal
@@ -22,7 +22,9 @@ def service_to_update(start: SchedulerStart, peek: Peek) -> ServiceSpec | None:
     if stored is None:
         return None
     service, last = stored
-    is_update = meaning(replace(start, since=math.inf), last, service) is StartMeaning.UPDATE
+    is_update = (
+        meaning_of_start(replace(start, since=math.inf), last, service) is StartMeaning.UPDATE
+    )
     return service if is_update else None
 
 

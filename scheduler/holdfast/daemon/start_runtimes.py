@@ -2,7 +2,7 @@
 
 from collections.abc import Collection
 
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.daemon.own_definition import Peek
 from holdfast.daemon.start_images import service_to_update
 from holdfast.engine.exit import EXIT_BAD_INPUT, Fatal

@@ -14,20 +14,20 @@ import structlog
 from holdfast import __version__
 from holdfast.codec import Codec
 from holdfast.core import events as ev
-from holdfast.core.framework.load import LEADERS_PATH, leaders
+from holdfast.core.framework.load import LEADERS_PATH, stored_leader_names
 from holdfast.core.records.adoption import ADOPTION_PATH
 from holdfast.core.records.ledger import TARGET_PATH, config_path
 from holdfast.core.records.load import is_being_uninstalled
-from holdfast.core.records.pin_label import LATER_KEYS
-from holdfast.core.records.starts import (
+from holdfast.core.records.pin_label import OPTIONAL_PIN_KEYS
+from holdfast.core.records.scheduler_starts import (
     SchedulerStart,
     StartMeaning,
-    meaning,
+    meaning_of_start,
     start_from_json,
     start_path,
     start_to_json,
 )
-from holdfast.core.updates.update import named, other_definition
+from holdfast.core.updates.update import describe_differences, warning_of_other_definition
 from holdfast.engine.exit import EXIT_BAD_INPUT, EXIT_UNINSTALLING, Fatal
 from holdfast.service.encode import config_id, from_json
 from holdfast.service.hosted import record_path, split_path
@@ -39,7 +39,7 @@ from holdfast.state.store import Record, StoreError
 log = structlog.get_logger("holdfast")
 
 _SETTINGS = Codec(PresentSettings)
-_IMAGES = Codec(CheckedImages, optional=(*LATER_KEYS, "unchecked"))
+_IMAGES = Codec(CheckedImages, optional=(*OPTIONAL_PIN_KEYS, "unchecked"))
 
 
 def announced(start: SchedulerStart) -> Record:
@@ -121,8 +121,8 @@ def check_uninstall(
             " type `holdfast adopt undo` or `holdfast adopt finish`",
             EXIT_BAD_INPUT,
         )
-    is_first = LEADERS_PATH in stored and not leaders(stored)
-    if ordered and not begun and not is_first and scheduler not in leaders(stored):
+    is_first = LEADERS_PATH in stored and not stored_leader_names(stored)
+    if ordered and not begun and not is_first and scheduler not in stored_leader_names(stored):
         raise Fatal(
             f"SDK_UNINSTALL is set, but {scheduler} has never led {service}, so it may be meant "
             "for another service of that name. Nothing was changed; all data is kept. To "
@@ -187,10 +187,11 @@ def outlook(peek: Callable[[str], Record | None], start: SchedulerStart) -> str 
     if stored is None:
         return None
     service, last = stored
-    if meaning(replace(start, since=math.inf), last, service) is StartMeaning.UPDATE:
+    if meaning_of_start(replace(start, since=math.inf), last, service) is StartMeaning.UPDATE:
         return (
-            f"Its svc.yml has changed ({named(service, start.definition)}), which starts an"
+            f"Its svc.yml has changed ({describe_differences(service, start.definition)}),"
+            " which starts an"
             f" update of {service.name}. The leading scheduler begins it now; `holdfast update"
             " status` shows the progress."
         )
-    return other_definition(service, last, start)
+    return warning_of_other_definition(service, last, start)

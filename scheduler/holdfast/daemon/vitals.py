@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from holdfast.api.auth.credentials_file import CredentialsFile
 from holdfast.api.server.server import ApiServer
 from holdfast.core.conditions.vitals import (
-    Failing,
+    BackgroundFailure,
     FailingLogin,
     RecordsCopy,
     TooFewStandbys,
@@ -51,7 +51,7 @@ class Monitor:
             self._records_copy = RecordsCopy(now)
         else:
             since = before.failing.since if before.failing else now
-            self._records_copy = RecordsCopy(before.at, Failing(since, failure))
+            self._records_copy = RecordsCopy(before.copied_at, BackgroundFailure(since, failure))
 
     def vitals(self) -> Vitals:
         now, sender = self.clock(), self.sender
@@ -64,18 +64,18 @@ class Monitor:
         self._invalid = (self._invalid or now) if file and not file.is_valid else None
         return Vitals(
             now=now,
-            store_lost=self._store_lost,
+            zookeeper_lost_since=self._store_lost,
             api_certificate_ends=self.server.certificate_ends if self.server else None,
-            notifications=sender.waiting() if sender else {},
-            routes=routes,
-            announcements=self.announcer.failing(now) if self.announcer else {},
+            pending_notifications=sender.waiting() if sender else {},
+            failing_routes=routes,
+            failing_announcements=self.announcer.failing(now) if self.announcer else {},
             records_copy=self._records_copy,
-            tokens={each.name: each.expires for each in tokens if each.expires is not None},
-            credentials_invalid=self._invalid,
+            token_expiries={each.name: each.expires for each in tokens if each.expires is not None},
+            credentials_invalid_since=self._invalid,
             login=self._login(now),
             standbys=self._standbys(now),
             refused_inputs=self.refused.failing(),
-            behind_since=self.behind_since(),
+            lagging_since=self.behind_since(),
             master_silence=self.master_silence(),
         )
 

@@ -14,7 +14,7 @@ from holdfast.daemon.starting import hear
 from holdfast.drills.faults import FaultCommands
 from holdfast.drills.site import SiteWatch
 from holdfast.engine.agent_watch import AgentWatch
-from holdfast.engine.exit import end_without_zookeeper
+from holdfast.engine.exit import exit_when_zookeeper_is_lost
 from holdfast.engine.loop import Engine
 from holdfast.mesos.connection import SchedulerConnection
 from holdfast.mesos.machines import ask_agents
@@ -30,7 +30,7 @@ def _start(name: str, work: Callable[..., object], *arguments: object) -> None:
 def watch_zookeeper(leader: Leader) -> None:
     """Tell the core of standbys, and end the scheduler when ZooKeeper is away for too long."""
     store, ending = leader.store, leader.ending
-    _start("session", end_without_zookeeper, store, leader.options.session_timeout, ending)
+    _start("session", exit_when_zookeeper_is_lost, store, leader.options.session_timeout, ending)
     _start("standbys", store.follow, ending.stop, partial(hear, leader.post))
 
 
@@ -89,8 +89,8 @@ def watch_drills(leader: Leader, engine: Engine, faults: FaultCommands) -> Seque
     )
     first = site.changes(engine.view)
     for view in engine.view.services.values():
-        if view.drill is not None:
-            faults.follow(view.drill.id)
+        if view.running_drill is not None:
+            faults.follow(view.running_drill.id)
     engine.events.listen(site.wake)
     _start("drills", site.run, lambda: engine.view, engine.post, leader.ending.stop)
     return first

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 import structlog
 
-from holdfast.core.conditions.vitals import Failing
+from holdfast.core.conditions.vitals import BackgroundFailure
 from holdfast.core.view import View
 from holdfast.discovery.basis import Basis, basis_of
 from holdfast.discovery.instances import serving
@@ -44,7 +44,7 @@ class _Told:
     basis: Basis | None = None
     running: bool = False
     not_before: float = 0.0
-    failing: Failing | None = None
+    failing: BackgroundFailure | None = None
 
 
 def _command(spec: EndpointSpec) -> SchedulerCommand:
@@ -69,11 +69,11 @@ class Announcer:
         self._stopped.set()
         self._threads.shutdown(wait=False, cancel_futures=True)
 
-    def failing(self, now: float) -> dict[tuple[str, str], Failing]:
+    def failing(self, now: float) -> dict[tuple[str, str], BackgroundFailure]:
         """Return by service and endpoint the commands that fail; safe from any thread."""
         ahead = now - time.monotonic()
         return {
-            (service, endpoint): Failing(failing.since + ahead, failing.why)
+            (service, endpoint): BackgroundFailure(failing.since + ahead, failing.why)
             for (service, endpoint, _), told in self._told.items()
             if (failing := told.failing) is not None
         }
@@ -88,7 +88,7 @@ class Announcer:
         known, kept = self._told, {}
         for service, view in self._views().items():
             for spec in view.service.endpoints:
-                if not spec.on_change or not view.policy.allows(_command(spec)):
+                if not spec.on_change or not view.admission_policy.allows(_command(spec)):
                     continue
                 key = service, spec.name, spec.on_change
                 told = known.get(key) or _Told(Backoff(RETRY_SECONDS, MOST_RETRY_SECONDS))
@@ -106,7 +106,9 @@ class Announcer:
                 addresses = {each.instance: each.address for each in found if each.address}
                 if (addresses != told.addresses or told.failing) and not self._stopped.is_set():
                     told.running = True
-                    self._threads.submit(self._tell, service, view.policy, spec, addresses, told)
+                    self._threads.submit(
+                        self._tell, service, view.admission_policy, spec, addresses, told
+                    )
         self._told = kept
 
     def _tell(
@@ -120,7 +122,7 @@ class Announcer:
         failure = self._failure(service, policy, spec, addresses)
         if failure:
             since = told.failing.since if told.failing else time.monotonic()
-            told.failing = Failing(since, failure)
+            told.failing = BackgroundFailure(since, failure)
             wait = told.patience.next()
             told.not_before = time.monotonic() + wait
             log.warning(

@@ -35,7 +35,13 @@ def basis_of(views: Iterable[View], leaders: Leaders) -> Basis:
     parts: list[object] = []
     known, passed = {}, {}
     for view in views:
-        parts += (view.service, view.configs, view.settings, view.policy, view.clashes)
+        parts += (
+            view.service,
+            view.configs,
+            view.launch_settings,
+            view.admission_policy,
+            view.name_clashes,
+        )
         parts += (view.replicas, view.pods)
         for spec in view.service.endpoints:
             key = view.service.name, spec.name

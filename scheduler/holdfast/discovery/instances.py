@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from holdfast.core.progress.replicated import is_fenced
-from holdfast.core.records.addresses import place
+from holdfast.core.records.addresses import reservation_and_address
 from holdfast.core.records.task_records import Task
 from holdfast.core.view import View
 from holdfast.discovery.leader_watch import Leaders, NotAsked, waits_for_permission
@@ -54,7 +54,7 @@ class Listener:
     def lost(self) -> bool:
         """Return whether it was ready when Mesos lost contact to its agent. It may still serve."""
         task = self.task
-        if task is None or self.ip is None or task.stopping is not None or self.fenced:
+        if task is None or self.ip is None or task.stop_cause is not None or self.fenced:
             return False
         return task.uncertain and task.ready
 
@@ -71,8 +71,8 @@ def _advertised(view: View, name: str, also_down: bool) -> Iterator[Listener]:
             runs = record.server(task.name)
             if number is None:
                 continue
-            if runs is not None and not runs.dead and not runs.stopping:
-                launched = view.launched_as(record, runs)  # Mesos uses the name from the launch
+            if runs is not None and not runs.dead and not runs.stop_cause:
+                launched = view.spec_at_launch(record, runs)  # Mesos uses the name from the launch
             elif also_down and task.goal is Goal.RUNNING:
                 launched = pod
             else:
@@ -97,7 +97,7 @@ def _of_endpoint(view: View, spec: EndpointSpec, also_down: bool) -> Iterator[Li
     assert spec.pod is not None, "it is no text"
     pod = view.service.pod(spec.pod)
     for index in range(pod.count if spec.count is None else min(spec.count, pod.count)):
-        held, ip = place(view.pods, pod, index)
+        held, ip = reservation_and_address(view.pods, pod, index)
         name = f"{pod.type}-{index}"
         if held is not None and ip is None and also_down:
             ip = next((each.ip for each in view.pods[name].servers if each.ip), None)

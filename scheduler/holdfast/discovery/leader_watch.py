@@ -17,9 +17,9 @@ import structlog
 from requests.adapters import HTTPAdapter
 
 from holdfast.core.events import RoleAnswered
-from holdfast.core.records.addresses import values, values_of_one
+from holdfast.core.records.addresses import address_variables, variables_of_instance
 from holdfast.core.records.task_records import Task
-from holdfast.core.roles.election import Answer
+from holdfast.core.roles.election import RoleAnswer
 from holdfast.core.roles.leaders import listening_tasks
 from holdfast.core.view import View
 from holdfast.engine import command
@@ -103,7 +103,7 @@ NO_LEADERS: Leaders = _NoLeaders()
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """Whether an instance leads; `ready` is as in `Answer`, `variables` are for the check."""
+    """Whether an instance leads; `ready` is as in `RoleAnswer`, `variables` are for the check."""
 
     service: str
     endpoint: str
@@ -149,9 +149,9 @@ class LeaderWatch:
     def leader(self, service: str, endpoint: str) -> str | None:
         """Return the instance that leads, None if none does. Raises Undecided."""
         view = self._views().get(service)
-        if view is None or endpoint not in view.roles:
+        if view is None or endpoint not in view.endpoint_roles:
             raise Undecided(endpoint)
-        return view.roles[endpoint].leader
+        return view.endpoint_roles[endpoint].leader
 
     def passing(self, service: str, endpoint: str) -> frozenset[str]:
         """Return the ids of the tasks that pass `only-if`. Raises Undecided."""
@@ -175,7 +175,13 @@ class LeaderWatch:
         for service, view in self._views().items():
             if not any(spec.role or spec.only_if for spec in view.service.endpoints):
                 continue
-            basis = (view.service, view.configs, view.settings, view.policy, view.pods)
+            basis = (
+                view.service,
+                view.configs,
+                view.launch_settings,
+                view.admission_policy,
+                view.pods,
+            )
             before = known.get(service)
             asked = before[1] if before and before[0] == basis else _questions(service, view)
             self._questions[service] = basis, asked
@@ -209,7 +215,7 @@ class LeaderWatch:
             leads = self.answer(question)
         except Exception:  # otherwise it would stay hidden in the thread's future
             log.exception("asking an instance for its role failed", instance=question.instance)
-        answer = Answer(question.instance, question.task_id, leads, question.ready)
+        answer = RoleAnswer(question.instance, question.task_id, leads, question.ready)
         with self._lock:
             checked = self._checked.get((question.service, question.endpoint))
             if checked is not None:
@@ -259,12 +265,14 @@ class LeaderWatch:
 
 def waits_for_permission(view: View, role: RoleCheck) -> bool:
     """Return whether the check is a command that may not run."""
-    return bool(role.command) and not view.policy.allows(SchedulerCommand(Key.ROLE, role.command))
+    return bool(role.command) and not view.admission_policy.allows(
+        SchedulerCommand(Key.ROLE, role.command)
+    )
 
 
 def _questions(service: str, view: View) -> list[Question]:
     """Return a question for each instance of each endpoint whose check may be asked."""
-    facts = values(view.service, view.pods, view.domains)
+    facts = address_variables(view.service, view.pods, view.domains)
     names, found = sorted(facts), []
     for spec in view.service.endpoints:
         check = RoleCheck(spec.only_if) if spec.only_if else spec.role
@@ -272,9 +280,11 @@ def _questions(service: str, view: View) -> list[Question]:
             continue
         for name, task in listening_tasks(view.service, view.pods, spec).items():
             its = {each: facts[each] for each in _beginning_with(f"{env_name(name)}_", names)}
-            variables = ChainMap({**values_of_one(its, name, POD), POD_INSTANCE: name}, facts)
+            variables = ChainMap(
+                {**variables_of_instance(its, name, POD), POD_INSTANCE: name}, facts
+            )
             about = (service, spec.name, name, task.id, _ready(view, name, task))
-            found.append(Question(*about, check, variables, view.policy))
+            found.append(Question(*about, check, variables, view.admission_policy))
     return found
 
 
@@ -285,9 +295,9 @@ def _beginning_with(prefix: str, sorted_names: Sequence[str]) -> Sequence[str]:
 
 
 def _ready(view: View, instance: str, task: Task) -> bool | None:
-    if not task.ready or task.stopping is not None:
+    if not task.ready or task.stop_cause is not None:
         return False
-    launched = view.launched_as(view.pods[instance], task).tasks
+    launched = view.spec_at_launch(view.pods[instance], task).tasks
     checked = any(each.name == task.name and each.readiness_check for each in launched)
     return True if checked else None
 

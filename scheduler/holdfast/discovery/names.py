@@ -41,12 +41,12 @@ def names_of(views: Iterable[View], leaders: Leaders) -> Names:
     """Return the names of all services. One that two endpoints or services share is left out."""
     names, shared = Names(), set[str]()
     for view in views:
-        shared.update(view.clashes)
+        shared.update(view.name_clashes)
         domain = service_domain(view.service, view.domains)
         vips = f"{view.service.name.replace('/', '')}.{view.domains.vips}"
         names.domains.extend((domain, vips))
-        if _is_address(view.settings.api_host):
-            names.addresses.setdefault(f"{API}.{domain}", [view.settings.api_host])
+        if _is_address(view.launch_settings.api_host):
+            names.addresses.setdefault(f"{API}.{domain}", [view.launch_settings.api_host])
         for host, ip in _tasks(view):
             names.addresses.setdefault(host, []).append(ip)
         for endpoint in names_with_ports(view):
@@ -83,9 +83,9 @@ def _tasks(view: View) -> Iterator[tuple[str, str]]:
         if pod is None or pod.reservation is None:
             continue
         for task in pod.servers:
-            if task.stopping is not None or task.state is TaskState.FINISHED:
+            if task.stop_cause is not None or task.state is TaskState.FINISHED:
                 continue
-            launched = view.launched_as(pod, task)  # it knows itself by the name from its launch
+            launched = view.spec_at_launch(pod, task)  # it knows itself by the name from its launch
             known = next((each for each in launched.tasks if each.name == task.name), None)
             ip = pod.reservation.ip if spec.uses_host_ports else _own_address(pod)
             if known is not None and ip is not None:

@@ -3,8 +3,8 @@
 from collections.abc import Iterator, Sequence
 
 from holdfast.core.events import AgentInspected
-from holdfast.core.offers.agent_features import REPLICATED_VOLUMES, isolators_of
-from holdfast.core.tasks.missing import not_started, with_remedy
+from holdfast.core.offers.agent_features import REPLICATED_VOLUMES_NEED, isolators_of
+from holdfast.core.tasks.missing_programs import describe_executor_exit, with_remedy
 from holdfast.doctor.probe import Facts
 from holdfast.doctor.report import ABILITIES, Finding, Result
 from holdfast.doctor.task import CPUS, MEMORY_MB
@@ -103,7 +103,7 @@ def of_failure(status: TaskStatus | None, stderr: str, unread: str = "") -> Find
         )
     elif Sign.EXECUTOR_TERMINATED in status.signs:
         usual = f"often it lacks Python 3.8 or later. The cause is unknown: {unread or 'no output'}"
-        text = not_started("", start_error(stderr) or usual)
+        text = describe_executor_exit("", start_error(stderr) or usual)
     else:
         text = with_remedy(status.message.partition(" (/")[0], "")  # without the sandbox's path
     return Finding(Result.NO, text)
@@ -182,8 +182,8 @@ def _against_moves(facts: Facts) -> Iterator[str]:
 
 
 def _against_replicas(facts: Facts, agent: AgentInspected) -> Iterator[str]:
-    if agent.features and not REPLICATED_VOLUMES.met(agent.features):
-        yield f"the agent lacks an isolator: {REPLICATED_VOLUMES.advice}"
+    if agent.features and not REPLICATED_VOLUMES_NEED.is_met_by(agent.features):
+        yield f"the agent lacks an isolator: {REPLICATED_VOLUMES_NEED.advice}"
     if not facts.has_ceph:
         yield "/usr/bin/python3 with Ceph's modules is missing. Install the package ceph-common"
     if not facts.has_driver:

@@ -56,7 +56,7 @@ class FaultCommands:
         self._keepers: dict[str, socket.socket] = {}
         self._undone: FaultCommandEnded | None = None
 
-    def ask(self, order: ef.DrillOrder) -> None:
+    def ask(self, order: ef.DrillEffect) -> None:
         if isinstance(order, ef.EndScheduler):
             _end_scheduler(order.id)
         undoes = isinstance(order, ef.UndoFault)

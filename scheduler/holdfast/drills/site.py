@@ -8,7 +8,7 @@ from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.events import DrillSiteChanged
 from holdfast.core.framework.view import FrameworkView
-from holdfast.core.records.drill_site import NO_SITE, DrillSite
+from holdfast.core.records.drill_site import DEFAULT_DRILL_SITE, DrillSite
 from holdfast.drills.playground import Playground
 from holdfast.notify.routes import Routes
 from holdfast.service.model import Fault
@@ -25,14 +25,14 @@ class SiteWatch:
     playground: Playground | None
     has_successor: Callable[[], bool]
     vitals: Callable[[], Vitals]
-    _site: DrillSite = NO_SITE
+    _site: DrillSite = DEFAULT_DRILL_SITE
     _faults: Mapping[Fault, str] | None = None
     _news: threading.Event = field(default_factory=threading.Event)
 
     def changes(self, view: FrameworkView) -> list[DrillSiteChanged]:
         """Return an event if the site is not as it was told last."""
         services = view.services.values()
-        if not any(each.service.drills or each.drill for each in services):
+        if not any(each.service.drills or each.running_drill for each in services):
             return []
         if self._faults is None and self.playground is not None:
             self._faults = self.playground.faults()

@@ -59,7 +59,7 @@ class NotAllowed(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Ended:
+class ShellResult:
     """The result of a shell command."""
 
     code: int
@@ -81,7 +81,7 @@ def run(
     stdin: bytes = b"",
     *,
     detect_leftovers: bool = False,
-) -> Ended:
+) -> ShellResult:
     """Run a definition's command until it ends, `stopped` is set, or `seconds` have passed.
 
     `detect_leftovers` asks for `left_running` in the result. Raises NotAllowed unless `policy`
@@ -102,7 +102,7 @@ def run_shell(
     seconds: float,
     stdin: bytes = b"",
     detect_leftovers: bool = False,
-) -> Ended:
+) -> ShellResult:
     """Run a command like `run`, but without the policy. Only for the operator's own commands."""
     with tempfile.TemporaryFile() as stdin_file:
         stdin_file.write(stdin)
@@ -136,7 +136,7 @@ def _wait_and_kill_group(
     stopped: threading.Event,
     seconds: float,
     detect_leftovers: bool,
-) -> Ended:
+) -> ShellResult:
     """Read the output until the process ends or must be killed. Then kill its process group.
 
     Raises TimeoutExpired if the process does not end after the kill.
@@ -168,7 +168,7 @@ def _wait_and_kill_group(
             process.wait(KILLED_SECONDS)
         os.set_blocking(pipe.fileno(), False)
         output += pipe.read(MAX_OUTPUT_BYTES) or b""
-    return Ended(process.returncode, why_killed, output[-MAX_OUTPUT_BYTES:], has_leftovers)
+    return ShellResult(process.returncode, why_killed, output[-MAX_OUTPUT_BYTES:], has_leftovers)
 
 
 def _has_other_members(group_id: int) -> bool:

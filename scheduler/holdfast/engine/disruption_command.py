@@ -52,7 +52,7 @@ def check_by_command(
     return _denial(request, _describe_failure(result))
 
 
-def _describe_failure(result: command.Ended) -> str:
+def _describe_failure(result: command.ShellResult) -> str:
     """Return the reason for the operator why a command that has run denies the stop."""
     lines = result.output.decode(errors="replace").split("\n")
     last_line = next((line.strip() for line in reversed(lines) if line.strip()), "")

@@ -15,7 +15,7 @@ from enum import StrEnum
 from holdfast.printable import printable
 
 
-class Kind(StrEnum):
+class EventLogKind(StrEnum):
     """The kind of an entry in the event log."""
 
     COMMAND = "command"
@@ -26,7 +26,7 @@ class Kind(StrEnum):
     """A request that the API has refused."""
 
 
-KEPT = {Kind.COMMAND: 500, Kind.DECISION: 1000, Kind.REFUSED: 200}
+KEPT = {EventLogKind.COMMAND: 500, EventLogKind.DECISION: 1000, EventLogKind.REFUSED: 200}
 """How many events of each kind are kept, so that refused requests cannot push out commands."""
 
 
@@ -38,7 +38,7 @@ class Event:
     """Increases with every event, and also across restarts, because it derives from the time."""
     at: float
     """The time, in seconds since the epoch."""
-    kind: Kind
+    kind: EventLogKind
     text: str
     """The reply, or the decision with its reason."""
     by: str | None = None
@@ -61,7 +61,7 @@ class EventLog:
 
     def append(
         self,
-        kind: Kind,
+        kind: EventLogKind,
         at: float,
         text: str,
         *,
@@ -86,7 +86,7 @@ class EventLog:
         for listener in listeners:
             listener()
 
-    def before(self, id_: int | None, limit: int, kinds: Collection[Kind]) -> list[Event]:
+    def before(self, id_: int | None, limit: int, kinds: Collection[EventLogKind]) -> list[Event]:
         """Return at most `limit` events older than `id_`, the newest first. None means any age."""
         with self._lock:
             newest_first = heapq.merge(
@@ -97,7 +97,7 @@ class EventLog:
             older = (event for event in newest_first if id_ is None or event.id < id_)
             return list(itertools.islice(older, limit))
 
-    def after(self, id_: int, kinds: Collection[Kind]) -> list[Event]:
+    def after(self, id_: int, kinds: Collection[EventLogKind]) -> list[Event]:
         """Return all kept events newer than `id_`, the oldest first."""
         with self._lock:
             newer = [event for kind in kinds for event in self._events[kind] if event.id > id_]

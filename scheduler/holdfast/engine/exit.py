@@ -64,7 +64,7 @@ class Ending:
         if self.engine is not None:
             self.engine.stop()
 
-    def on_signals(self) -> None:
+    def install_signal_handlers(self) -> None:
         """Install handlers that begin the shutdown at SIGTERM or SIGINT.
 
         A handler interrupts the main thread, which may hold the lock of the log or of `stop` at
@@ -82,7 +82,9 @@ class Ending:
             signal.signal(signal_number, lambda number, _: received_signals.put(number))
 
 
-def end_without_zookeeper(store: ZooKeeperStore, session_timeout: float, ending: Ending) -> None:
+def exit_when_zookeeper_is_lost(
+    store: ZooKeeperStore, session_timeout: float, ending: Ending
+) -> None:
     """Watch ZooKeeper, and shut down once it has been unreachable for `session_timeout` seconds.
 
     Another scheduler may lead by then. This scheduler cannot write any more, but it could take the

@@ -53,11 +53,11 @@ class FetchErrorReader(Asker[ReadFetchError, FetchErrorRead]):
         wanted = OutputWanted(
             question.agent_id,
             question.framework_id,
-            question.executors,
+            question.executor_id_prefix,
             task="",  # the output of the executor, not of a task
             stream="stderr",
             lines=STDERR_LINES,
-            last=question.failed,
+            last=question.failed_executor_id,
         )
         try:
             output = self._read_output(wanted).text

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable, Sequence
 
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as cmd
 from holdfast_executor.contract.report import Report
 
 MAX_WEIGHT_PER_STEP = 48
@@ -49,7 +49,7 @@ class Inbox:
         """Add an event without blocking."""
         with self._lock:
             self._events.append(event)
-            self._has_command = self._has_command or isinstance(event, od.Order)
+            self._has_command = self._has_command or isinstance(event, cmd.AnyCommand)
             self._arrived.notify()
 
     def from_master(self, event: ev.Event) -> None:

@@ -24,15 +24,15 @@ import structlog
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.framework.overlap import MOST_LAGGING, may_pass
+from holdfast.core import operator_commands as cmd
+from holdfast.core.framework.overlap import MAX_BACKGROUND_STEPS, may_run_ahead
 from holdfast.core.framework.view import FrameworkView
-from holdfast.core.launch.secrets import AUTHORITY_PATH, Needs, needs
+from holdfast.core.launch.secrets import AUTHORITY_PATH, SecretNeeds, needs
 from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.echo import asks_for_echo
-from holdfast.core.tasks.news import BACKLOG_SECONDS
+from holdfast.core.tasks.freshness import BACKLOG_SECONDS
 from holdfast.engine.backlog import Backlog
-from holdfast.engine.event_log import EventLog, Kind
+from holdfast.engine.event_log import EventLog, EventLogKind
 from holdfast.engine.inbox import Inbox
 from holdfast.engine.masked import DefinitionSecrets, without_secrets
 from holdfast.engine.sender import RETRY_SECONDS, SLOW_SECONDS, Master, Outgoing, Sender
@@ -57,7 +57,7 @@ DEFERRED_SECONDS = 0.5
 LAST_CALLS_SECONDS = 1.0
 """When the engine stops, it waits this long for queued calls. The next scheduler repeats them."""
 
-_OtherEffect = ef.Reply | ef.Question | ef.RotateAuthority
+_OtherEffect = ef.Reply | ef.ExternalRequest | ef.RotateAuthority
 """The effects that the engine carries out after storing a step, apart from calls to the master."""
 
 log = structlog.get_logger("holdfast.engine.loop")
@@ -149,7 +149,7 @@ class Engine:
         store: Store,
         master: Master,
         new_id: Callable[[], str],
-        ask: Callable[[ef.Question], None],
+        ask: Callable[[ef.ExternalRequest], None],
         clock: Callable[[], float] = time.time,
         pause: Callable[[float], None] = time.sleep,
         steady: Callable[[], float] = time.monotonic,
@@ -179,7 +179,7 @@ class Engine:
         self._follower = follower
         self._shortage = Shortage()
         """The state of the secrets, such as the missing ones, that the core got last."""
-        self._secret_needs: tuple[object, Needs] = None, Needs()
+        self._secret_needs: tuple[object, SecretNeeds] = None, SecretNeeds()
         """A cache: the view's `definitions`, and the secrets that those definitions need."""
         self._monotonic = steady
         self._clock_offset = clock() - steady()
@@ -224,11 +224,11 @@ class Engine:
         """Queue an executor's periodic report, which begins no step by itself. This may block."""
         self._inbox.reported(report)
 
-    def command(self, command: od.Command) -> "Future[ef.Reply]":
+    def command(self, command: cmd.Command) -> "Future[ef.Reply]":
         """Queue an operator's command. The future gets the reply once the records are stored."""
         return self.order(lambda command_id: replace(command, id=command_id))
 
-    def order(self, make: Callable[[str], od.Order]) -> "Future[ef.Reply]":
+    def order(self, make: Callable[[str], cmd.AnyCommand]) -> "Future[ef.Reply]":
         """Queue the command that `make` builds from a new id, and return the future of its reply.
 
         The API calls this method directly for commands that are no `Command`, such as updates.
@@ -244,7 +244,7 @@ class Engine:
         logs = self._event_logs_by_service
         return logs.get(service) or logs.setdefault(service, EventLog())
 
-    def behind_since(self) -> float | None:
+    def lagging_since(self) -> float | None:
         """Return since when `view` may be outdated, or None if it is current.
 
         It may be outdated during a backlog, while a step is not stored, and while the calls of a
@@ -344,13 +344,15 @@ class Engine:
         step_events = self._gather_events(events)
         with times.waiting():
             # The meaning of some events depends on whether earlier calls have reached the master.
-            if not may_pass(step_events, self._sender.has_implicit_reconciliation):
+            if not may_run_ahead(step_events, self._sender.has_implicit_reconciliation):
                 self.finish()
-            self._sender.collect(max_pending=MOST_LAGGING - 1)
+            self._sender.collect(max_pending=MAX_BACKGROUND_STEPS - 1)
         call_results = self._sender.take_failed()
         step_events[:0] = call_results
         self._sender.on_events_for_core(step_events)
-        self._commands_in_step = {event.id for event in step_events if isinstance(event, od.Order)}
+        self._commands_in_step = {
+            event.id for event in step_events if isinstance(event, cmd.AnyCommand)
+        }
         self._commands_in_step |= self._deferred_commands  # any step may complete them
         self._now = self.now()
         self._unpublished_since = self._unpublished_since or self._now
@@ -403,10 +405,10 @@ class Engine:
     def _check_secrets(self) -> Iterable[ev.Event]:
         """Yield an event if a secret, or the list of missing secrets, has changed."""
         definitions, needed = self._secret_needs
-        if definitions is not self.view.definitions:
+        if definitions is not self.view.definitions_token:
             specs = [spec for view in self.view.services.values() for spec in view.configs.values()]
             needed = needs(specs)
-            self._secret_needs = self.view.definitions, needed
+            self._secret_needs = self.view.definitions_token, needed
         shortage = self._delivery.shortage(needed, self.now())
         if shortage != self._shortage:
             self._shortage = shortage
@@ -529,21 +531,27 @@ class Engine:
         """Add a decision or a command to the framework's log, and to the log of its service."""
         match effect:
             case ef.Log(text, service, at=at):
-                self.events.append(Kind.DECISION, at or now, with_service_name(service, text))
+                self.events.append(
+                    EventLogKind.DECISION, at or now, with_service_name(service, text)
+                )
                 if service:
-                    self.events_of(service).append(Kind.DECISION, at or now, text)
+                    self.events_of(service).append(EventLogKind.DECISION, at or now, text)
             case ef.Journalled(at, by, what, status, text, service):
                 named_text = with_service_name(service, text)
-                self.events.append(Kind.COMMAND, at, named_text, by=by, what=what, status=status)
+                self.events.append(
+                    EventLogKind.COMMAND, at, named_text, by=by, what=what, status=status
+                )
                 if service:
                     service_log = self.events_of(service)
-                    service_log.append(Kind.COMMAND, at, text, by=by, what=what, status=status)
+                    service_log.append(
+                        EventLogKind.COMMAND, at, text, by=by, what=what, status=status
+                    )
             case _:
                 pass
 
     def _log(self, step: _Step) -> None:
         if any(isinstance(event, ev.OffersReceived) for event in step.events):
-            self.offers_timer.note(step.times.seconds, step.at)
+            self.offers_timer.record(step.times.seconds, step.at)
         log_step(
             step.effects,
             event_count=len(step.events),

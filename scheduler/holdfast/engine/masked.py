@@ -39,7 +39,7 @@ def without_secrets(event: ev.Event, mask: Callable[[str], str]) -> ev.Event:
                 {task: _masked_checks(checks, mask) for task, checks in checks_by_task.items()}
             )
         case ev.SwitchoverEnded():
-            return replace(event, said=mask(event.said))
+            return replace(event, last_output_line=mask(event.last_output_line))
         case ev.FetchErrorRead():
             return replace(event, text=mask(event.text))
         case ev.FaultCommandEnded():

@@ -11,7 +11,7 @@ from holdfast.mesos import calls
 from holdfast_executor.contract.drill import encode_order
 
 
-def message_of(effect: ef.Worded | ef.Ack) -> dict[str, Any]:
+def message_of(effect: ef.SelfContainedCall | ef.Ack) -> dict[str, Any]:
     """Return the JSON body of the call in Mesos' v1 scheduler API."""
     match effect:
         case ef.Accept(offer_ids, operations, refuse_seconds):

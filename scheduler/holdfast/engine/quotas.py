@@ -14,7 +14,7 @@ import requests
 import structlog
 
 from holdfast.core.effects import AskQuotas
-from holdfast.core.events import QuotasTold
+from holdfast.core.events import QuotasReceived
 from holdfast.engine.background import Asker
 from holdfast.mesos.access import Access
 from holdfast.mesos.messages import Quota
@@ -30,14 +30,14 @@ _RESOURCE_NAMES = ("cpus", "mem", "disk", "gpus")
 log = structlog.get_logger("holdfast.engine.quotas")
 
 
-class QuotaAsker(Asker[AskQuotas, QuotasTold]):
+class QuotaAsker(Asker[AskQuotas, QuotasReceived]):
     """Reads the quotas in a background thread, and passes the result to `post`."""
 
     def __init__(
         self,
         access: Access,
         master_url: Callable[[], str | None],
-        post: Callable[[QuotasTold], None],
+        post: Callable[[QuotasReceived], None],
     ) -> None:
         super().__init__(post, "quotas")
         self._access = access
@@ -45,16 +45,16 @@ class QuotaAsker(Asker[AskQuotas, QuotasTold]):
         self._master_url = master_url
         """Returns the URL of the leading master, or None without a connection."""
 
-    def answer(self, question: AskQuotas) -> QuotasTold:
+    def answer(self, question: AskQuotas) -> QuotasReceived:
         """Request the quotas, and return the event for the core."""
         url = self._master_url()
         if url is None:
-            return QuotasTold({})
+            return QuotasReceived({})
         try:
             with self._access.session(url) as session:
                 response = session.get(f"{url}/roles", timeout=TIMEOUT_SECONDS)
             response.raise_for_status()
-            return QuotasTold(parse_quotas(response.json()))
+            return QuotasReceived(parse_quotas(response.json()))
         except LoginRefused as error:
             why = str(error)
         except requests.JSONDecodeError:
@@ -67,10 +67,10 @@ class QuotaAsker(Asker[AskQuotas, QuotasTold]):
             why = f"it returned an unexpected answer: {error!r}"
         return self.failed(question, why)
 
-    def failed(self, question: AskQuotas, reason: str) -> QuotasTold:
+    def failed(self, question: AskQuotas, reason: str) -> QuotasReceived:
         """Log the error, and return an event without quotas."""
         log.warning("cannot read the quotas of roles from the Mesos master", why=reason)
-        return QuotasTold({})
+        return QuotasReceived({})
 
 
 def parse_quotas(body: Any) -> Mapping[str, Quota]:

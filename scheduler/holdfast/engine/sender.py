@@ -23,8 +23,8 @@ import structlog
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.framework.asking_for_all import FOR_ALL
-from holdfast.core.framework.overlap import doubted_by, without_question
+from holdfast.core.framework.implicit_reconciliation import IMPLICIT_RECONCILE
+from holdfast.core.framework.overlap import doubted_task_ids_of, without_doubted_tasks
 from holdfast.core.tasks.echo import asks_for_echo
 from holdfast.engine.messages import message_of
 from holdfast.mesos.backoff import Backoff
@@ -49,7 +49,7 @@ Outgoing = ef.Call | ef.Ack
 Prepared = Callable[[], CallResult]
 """A function that sends one call whose message only the connection can build."""
 
-_Payload = ef.Worded | ef.Ack | Prepared
+_Payload = ef.SelfContainedCall | ef.Ack | Prepared
 """The form in which a call is sent. It may contain secrets: never store or show it."""
 
 _CallsWithPayloads = list[tuple[Outgoing, _Payload]]
@@ -181,7 +181,7 @@ class Sender:
         known_disconnections = self._reported_disconnections
         step = _QueuedStep(
             since=inf if commit else self._now(),
-            has_implicit_reconciliation=FOR_ALL in calls,
+            has_implicit_reconciliation=IMPLICIT_RECONCILE in calls,
             is_awaited=not all(map(asks_for_echo, calls)),
         )
 
@@ -267,7 +267,7 @@ class Sender:
         began = time.perf_counter()
         results = list(self._send_in_batches(calls, known_disconnections))
         failed_calls = (call for call, result in results if _has_failed(call, result))
-        self._doubted_task_ids |= doubted_by(failed_calls)
+        self._doubted_task_ids |= doubted_task_ids_of(failed_calls)
         seconds = time.perf_counter() - began
         if seconds >= SLOW_SECONDS:
             log.info("the master is slow", calls=len(results), answer_ms=round(seconds * 1000))
@@ -288,7 +288,7 @@ class Sender:
                 else:
                     # Drop kills and reconciliations of doubted tasks. The master would call such a
                     # task unknown, although its launch may still arrive. The core repeats both.
-                    remainder = without_question(payload, self._doubted_task_ids)
+                    remainder = without_doubted_tasks(payload, self._doubted_task_ids)
                     if remainder is not None:
                         batch_calls.append(call)
                         messages.append(message_of(remainder))

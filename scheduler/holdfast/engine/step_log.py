@@ -12,7 +12,7 @@ from contextlib import contextmanager
 import structlog
 
 from holdfast.core import effects as ef
-from holdfast.core.records.drills import DRILLS
+from holdfast.core.records.drills import DRILLS_FOLDER
 from holdfast.service.hosted import split_path
 
 SLOW_SECONDS = 0.1
@@ -95,7 +95,7 @@ def _is_routine(effect: ef.Effect) -> bool:
     """
     if isinstance(effect, ef.Write):
         path_in_service = split_path(effect.path)[1]
-        return path_in_service.startswith(DRILLS)
+        return path_in_service.startswith(DRILLS_FOLDER)
     return isinstance(effect, ef.TellExecutor)
 
 

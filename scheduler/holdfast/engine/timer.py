@@ -24,7 +24,7 @@ class Timer:
         self._samples: deque[tuple[float, float]] = deque(maxlen=MAX_SAMPLES)
         """The latest samples, each as the time of its end and its duration in seconds."""
 
-    def note(self, seconds: float, now: float) -> None:
+    def record(self, seconds: float, now: float) -> None:
         """Add a duration that ended at `now`."""
         with self._lock:
             self._count += 1

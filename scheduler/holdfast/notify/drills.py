@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from holdfast.core.conditions.condition import Condition
-from holdfast.core.drills.open_conditions import belongs
+from holdfast.core.drills.open_conditions import is_caused_by_drill
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.records.drills import DrillRun
 from holdfast.notify import words
@@ -19,7 +19,7 @@ MARK = "[DRILL]"
 def under_way(view: FrameworkView) -> tuple[str, DrillRun] | None:
     """Return the drill whose fault has been ordered, with the name of its service."""
     for each in view.services.values():
-        run = each.drill
+        run = each.running_drill
         if run and run.ordered_at is not None and run.spec.fault is not Fault.WATCH:
             return each.service.name, run
     return None
@@ -30,7 +30,7 @@ def split(found: Alerts, service: str, run: DrillRun) -> tuple[Alerts, Alerts]:
     parts: dict[bool, dict[Subject, list[Condition]]] = {True: {}, False: {}}
     for subject, conditions in found.items():
         for each in conditions:
-            is_its = subject.service in (service, "") and belongs(each, run)
+            is_its = subject.service in (service, "") and is_caused_by_drill(each, run)
             parts[is_its].setdefault(subject, []).append(each)
     return parts[True], parts[False]
 
@@ -43,7 +43,7 @@ def marked(change: Change, found: Alerts, view: FrameworkView, now: float) -> tu
 
 def _opening(change: Change, found: Alerts, view: FrameworkView) -> Iterator[str]:
     incident, status = change
-    runs = ((each.service.name, run) for each in view.services.values() for run in each.drills)
+    runs = ((each.service.name, run) for each in view.services.values() for run in each.drill_runs)
     named = (f"{run.name} of {service} " for service, run in runs if run.id == incident.drill)
     drill = f"the drill {next(named, '')}(run {incident.drill})"
     if status is Status.FIRING:

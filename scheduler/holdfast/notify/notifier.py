@@ -15,8 +15,8 @@ from typing import TypeVar
 import structlog
 
 from holdfast.core import effects as ef
-from holdfast.core.conditions.vitals import Failing, Vitals
-from holdfast.core.events import DrillTold, Tick
+from holdfast.core.conditions.vitals import BackgroundFailure, Vitals
+from holdfast.core.events import DrillNotificationAccepted, Tick
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.records.load import Record
 from holdfast.notify import drills, words
@@ -54,7 +54,7 @@ class Notifier:
         new_id: Callable[[], str],
         send: Callable[[Sequence[Notification]], None],
         vitals: Callable[[], Vitals] = Vitals,
-        post: Callable[[DrillTold | Tick], None] = lambda _: None,
+        post: Callable[[DrillNotificationAccepted | Tick], None] = lambda _: None,
         worker: PacedWorker | None = None,
     ) -> None:
         """Go on from these records. `send` is handed all notifications that wait, in order,
@@ -67,7 +67,7 @@ class Notifier:
         self._post = post
         self._worker = worker
         self._found: queue.SimpleQueue[Findings | Exception] = queue.SimpleQueue()
-        self.broken: Failing | None = None
+        self.broken: BackgroundFailure | None = None
         """Why nobody is told any more."""
         self._sent: queue.SimpleQueue[str] = queue.SimpleQueue()
         self._told: list[str] = []
@@ -116,7 +116,7 @@ class Notifier:
         """The receiver has accepted the notification."""
         message = self._waiting.get(id_)
         if message is not None and _tells_of_drill(message):
-            self._post(DrillTold(message.drill, message.route))
+            self._post(DrillNotificationAccepted(message.drill, message.route))
         self._sent.put(id_)
 
     def dropped(self, id_: str) -> None:
@@ -135,7 +135,7 @@ class Notifier:
             return self._step(effects, view, now)
         except Exception:
             self._over = True
-            self.broken = Failing(
+            self.broken = BackgroundFailure(
                 now, "an internal error, which the log has. Restart the scheduler"
             )
             log.exception("notifications have failed, and are off until the scheduler restarts")

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 import structlog
 
-from holdfast.core.conditions.vitals import Failing
+from holdfast.core.conditions.vitals import BackgroundFailure
 from holdfast.mesos.backoff import Backoff
 from holdfast.notify.failures import Busy, Gone, NotSent, Refused, Send, SendError, attempt
 from holdfast.notify.message import Notification, brief, late
@@ -47,7 +47,7 @@ class Sender:
         """Return how many notifications wait, by route; safe from any thread."""
         return {name: line.waiting() for name, line in self._lines.items()}
 
-    def failing(self, now: float) -> dict[str, Failing]:
+    def failing(self, now: float) -> dict[str, BackgroundFailure]:
         """Return the routes with a notification that has not arrived; safe from any thread."""
         found = ((name, line.failing(now)) for name, line in self._lines.items())
         return {name: failing for name, failing in found if failing is not None}
@@ -73,11 +73,11 @@ class _Line:
         self._fault: tuple[float, float, str] | None = None
         """The steady times of the first and the last failure in a row, and the last reason."""
 
-    def failing(self, now: float) -> Failing | None:
+    def failing(self, now: float) -> BackgroundFailure | None:
         fault, steady = self._fault, time.monotonic()
         if fault is None or (not self._failing and steady - fault[1] > DROPPED_SECONDS):
             return None
-        return Failing(now - (steady - fault[0]), fault[2])
+        return BackgroundFailure(now - (steady - fault[0]), fault[2])
 
     def _failed(self, why: str) -> None:
         steady = time.monotonic()

@@ -5,15 +5,15 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from itertools import islice
 
-from holdfast.core.conditions.codes import INFO, Code
+from holdfast.core.conditions.codes import INFO, ConditionCode
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.effects import Journalled
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.causes import CauseCode
-from holdfast.core.records.contents import label_of
 from holdfast.core.records.pods import Retired
-from holdfast.core.replicated.copies import is_half_copy
+from holdfast.core.records.retired_contents import describe_retired_volume
+from holdfast.core.replicated.move_copies import is_half_copy
 from holdfast.core.view import View
 from holdfast.notify.alerts import Alerts
 from holdfast.notify.incidents import Change, Incident
@@ -34,7 +34,7 @@ _OTHER_DATA = {
     CauseCode.VOLUME_RESTORED: "has returned to an earlier volume",
     CauseCode.ALL_RETURNED: "has returned to an earlier volume",
 }
-_TITLES = {code.value: code.headline for code in Code}
+_TITLES = {code.value: code.headline for code in ConditionCode}
 
 
 def title(change: Change, found: Alerts | None = None) -> str:
@@ -45,7 +45,7 @@ def title(change: Change, found: Alerts | None = None) -> str:
     codes = {each.code for subject in rest.subjects for each in (found or {}).get(subject, ())}
     if rest.subjects == {SCHEDULER}:
         what = "the scheduler is not subscribed to Mesos"
-    elif codes == {Code.INSTANCE_UNSTABLE}:
+    elif codes == {ConditionCode.INSTANCE_UNSTABLE}:
         what = f"{_who(rest)} {'fails' if len(rest.subjects) == 1 else 'fail'} again and again"
     elif rest.subjects:
         what = f"{_who(rest)} {_how(rest, status)}"
@@ -178,7 +178,8 @@ def _left_replicated(incident: Incident, view: View) -> Iterator[str]:
         is_meant = subject in incident.subjects and not is_half_copy(volume)
         if left and is_meant and left.at >= incident.since:
             yield (
-                f"{_name(subject)} has left its volume {id_}: {label_of(left.reason)}. `holdfast"
+                f"{_name(subject)} has left its volume {id_}:"
+                f" {describe_retired_volume(left.reason)}. `holdfast"
                 " volumes list` shows it."
             )
 

@@ -12,5 +12,6 @@ restored, and `pod` and `configs` make its records. None of them does any input 
 is started, stopped or destroyed.
 
 `decisions` lists what no rebuild recovers. `older_copy` checks the records of `--restore-records`.
-Replicated volumes get their records later, from their claims: see `core/replicated/adoption.py`.
+Replicated volumes get their records later, from their claims: see
+`core/replicated/claim_corrections.py`.
 """

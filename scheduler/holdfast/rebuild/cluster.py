@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from holdfast.core.placement.owner import RESOURCE_ID
 from holdfast.core.records.moves import MOVE_LABEL
-from holdfast.core.records.task_records import DEAD, UNCERTAIN
+from holdfast.core.records.task_records import DEAD_STATES, UNCERTAIN_STATES
 from holdfast.mesos.messages import Json, Resource, TaskState, TaskStatus
 from holdfast.mesos.parse import (
     parse_attributes,
@@ -75,12 +75,12 @@ class SeenTask:
     @property
     def lives(self) -> bool:
         """Whether it is not known to have ended."""
-        return self.state not in DEAD
+        return self.state not in DEAD_STATES
 
     @property
     def is_active(self) -> bool:
         """Whether it runs, or is about to, on an agent in reach."""
-        return self.lives and self.state not in UNCERTAIN
+        return self.lives and self.state not in UNCERTAIN_STATES
 
     @property
     def may_be_refused(self) -> bool:

@@ -5,7 +5,7 @@ from dataclasses import replace
 from enum import Enum, auto
 
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.lost_definition import UNKNOWN_CONFIG
+from holdfast.core.records.lost_definition import LOST_DEFINITION_VARIABLE
 from holdfast.rebuild.cluster import SeenTask
 from holdfast.rebuild.instances import CONFIG
 from holdfast.service.model import Goal, PodSpec
@@ -60,7 +60,7 @@ def _marked(pod: PodSpec, config: str) -> PodSpec:
     """Return the pod with other servers. What ends by itself stays the same: it has worked on the
     data, and must not do so again."""
     tasks = tuple(
-        replace(task, env={**task.env, UNKNOWN_CONFIG: config})
+        replace(task, env={**task.env, LOST_DEFINITION_VARIABLE: config})
         if task.goal is Goal.RUNNING
         else task
         for task in pod.tasks

@@ -5,7 +5,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from holdfast.core.framework.load import MULTI_PATH, new_records
-from holdfast.core.placement.owner import FRAMEWORK_ID, POD, SERVICE
+from holdfast.core.placement.owner import FRAMEWORK_ID_LABEL, POD_LABEL, SERVICE_LABEL
 from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.load import Record
 from holdfast.rebuild.choices import NO_CHOICES, CannotRebuild, Choices
@@ -118,10 +118,10 @@ def _framework(
             " that it does not know what runs there. Try again once they have"
         )
     reserved = Counter(
-        resource.labels[FRAMEWORK_ID]
+        resource.labels[FRAMEWORK_ID_LABEL]
         for agent in cluster.agents
         for resource in agent.reserved
-        if resource.labels.get(SERVICE) in services and FRAMEWORK_ID in resource.labels
+        if resource.labels.get(SERVICE_LABEL) in services and FRAMEWORK_ID_LABEL in resource.labels
     )
     not_ended = {*(each.id for each in cluster.frameworks), *choices.ignored}
     ended = sorted(reserved.keys() - not_ended, key=lambda id_: (reserved[id_], id_))
@@ -174,14 +174,14 @@ def _other_services(
     for agent in cluster.agents:
         for resource in agent.reserved:
             labels = resource.labels
-            if labels.get(FRAMEWORK_ID) in ids and SERVICE in labels:
-                found[labels[SERVICE]] |= (
-                    set() if resource.name == "disk" else {labels.get(POD, "")}
+            if labels.get(FRAMEWORK_ID_LABEL) in ids and SERVICE_LABEL in labels:
+                found[labels[SERVICE_LABEL]] |= (
+                    set() if resource.name == "disk" else {labels.get(POD_LABEL, "")}
                 )
     for task in (*cluster.tasks, *cluster.unreachable):
         if task.framework_id in ids and task.lives:
-            service = task.labels.get(SERVICE, f"the task {task.id}")
-            found[service].add(task.labels.get(POD, ""))
+            service = task.labels.get(SERVICE_LABEL, f"the task {task.id}")
+            found[service].add(task.labels.get(POD_LABEL, ""))
     return {service: pods for service, pods in sorted(found.items()) if service not in given}
 
 
@@ -201,7 +201,7 @@ def _refuse_left_out(
                 f" {', '.join(sorted(known))}"
             )
     tasks = (task for task in cluster.tasks if task.framework_id in ids and task.lives)
-    running = {task.labels.get(SERVICE) for task in tasks}
+    running = {task.labels.get(SERVICE_LABEL) for task in tasks}
     missing, options = [], []
     for service, pods in others.items():
         own = choices.of_service(service)

@@ -9,7 +9,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from holdfast.core.placement.owner import FRAMEWORK_ID, RESERVATION, RESOURCE_ID
+from holdfast.core.placement.owner import FRAMEWORK_ID_LABEL, RESERVATION_LABEL, RESOURCE_ID
 from holdfast.core.records.half_restored import REPLACES_LABEL, RESTORE_LABEL
 from holdfast.core.records.moves import RECEIVER
 from holdfast.mesos.messages import Resource, TaskState
@@ -33,7 +33,7 @@ class Holding:
 
     @property
     def framework_id(self) -> str:
-        return self.resources[0].labels[FRAMEWORK_ID]
+        return self.resources[0].labels[FRAMEWORK_ID_LABEL]
 
     @property
     def volumes(self) -> dict[str, str]:
@@ -97,8 +97,8 @@ def holdings_of(instance: Instance) -> list[Holding]:
         labels = resource.labels
         if resource.name != "disk":
             grouped[agent.id, labels[RESOURCE_ID]].append(resource)
-        elif resource.persistence_id and RESERVATION in labels:
-            grouped[agent.id, labels[RESERVATION]].append(resource)
+        elif resource.persistence_id and RESERVATION_LABEL in labels:
+            grouped[agent.id, labels[RESERVATION_LABEL]].append(resource)
         elif resource.persistence_id:
             loose.append(Holding(_new_id(resource.persistence_id), agent, (resource,), loose=True))
     found = [Holding(id_, agents[at], tuple(parts)) for (at, id_), parts in grouped.items()]

@@ -4,7 +4,13 @@ import re
 from collections.abc import Collection
 from dataclasses import dataclass, field
 
-from holdfast.core.placement.owner import FRAMEWORK_ID, POD, RESOURCE_ID, SERVICE, roles
+from holdfast.core.placement.owner import (
+    FRAMEWORK_ID_LABEL,
+    POD_LABEL,
+    RESOURCE_ID,
+    SERVICE_LABEL,
+    required_roles,
+)
 from holdfast.core.records.moves import MOVE_LABEL, TRANSFER_PREFIX
 from holdfast.mesos.messages import Resource
 from holdfast.rebuild.choices import RIGHT_FILE, CannotRebuild
@@ -56,21 +62,25 @@ def find_instances(
             )
         return found.setdefault(name, Instance(name))
 
-    own_roles = roles(service)
+    own_roles = required_roles(service)
     for agent in cluster.agents:
         for resource in agent.reserved:
             labels = resource.labels
-            if labels.get(SERVICE) != service.name or labels.get(FRAMEWORK_ID) not in ids:
+            if (
+                labels.get(SERVICE_LABEL) != service.name
+                or labels.get(FRAMEWORK_ID_LABEL) not in ids
+            ):
                 continue
-            name = labels.get(POD, "") if RESOURCE_ID in labels else ""
+            name = labels.get(POD_LABEL, "") if RESOURCE_ID in labels else ""
             if resource.role in own_roles:
                 what = f"a reservation on {agent.hostname}"
-                instance(name, what, labels[FRAMEWORK_ID]).reserved.append((agent, resource))
+                instance(name, what, labels[FRAMEWORK_ID_LABEL]).reserved.append((agent, resource))
             elif name in wanted:
                 raise CannotRebuild(
                     f"{name} has resources of the role {resource.role} on {agent.hostname}, but"
                     f" this svc.yml uses {', '.join(own_roles)}. {RIGHT_FILE}, and"
-                    f" MESOS_ALLOCATION_ROLE if it was set. {_NOT_OURS} {labels[FRAMEWORK_ID]}"
+                    f" MESOS_ALLOCATION_ROLE if it was set. {_NOT_OURS}"
+                    f" {labels[FRAMEWORK_ID_LABEL]}"
                 )
     for tasks, away in (
         (cluster.ended, False),
@@ -78,9 +88,9 @@ def find_instances(
         (cluster.unreachable, True),
     ):
         for task in tasks:
-            if task.framework_id not in ids or task.labels.get(SERVICE) != service.name:
+            if task.framework_id not in ids or task.labels.get(SERVICE_LABEL) != service.name:
                 continue
-            name = task.labels.get(POD, "") if CONFIG in task.labels else ""
+            name = task.labels.get(POD_LABEL, "") if CONFIG in task.labels else ""
             moving = "" if name else task.labels.get(MOVE_LABEL, "")
             owner = instance(name or moving, f"the task {task.id}", task.framework_id)
             (owner.transfers if moving else owner.away if away else owner.tasks).append(task)

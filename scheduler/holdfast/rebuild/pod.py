@@ -4,15 +4,15 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from holdfast.core.placement.evaluate import OWN_ADDRESS_PORTS
 from holdfast.core.placement.owner import RESOURCE_ID
+from holdfast.core.placement.ports import OWN_ADDRESS_PORTS
 from holdfast.core.records.causes import Cause, CauseCode
-from holdfast.core.records.encryption import encryption_in
+from holdfast.core.records.encryption import encryption_from_labels
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.reservations import Port, Reservation, Volume
-from holdfast.core.records.step_status import at_goal, planned_tasks
-from holdfast.core.records.task_records import Certified, Task
+from holdfast.core.records.step_status import is_at_goal, planned_tasks
+from holdfast.core.records.task_records import Task, TaskCertificates
 from holdfast.mesos.messages import Json, TaskState
 from holdfast.rebuild.choices import RIGHT_FILE, CannotRebuild
 from holdfast.rebuild.cluster import SeenTask
@@ -79,8 +79,8 @@ def pod_record(ledger: Ledger, instance: Instance, held: Holding, seen: Launches
         reservation=_reservation(ledger.service, held, ports),
         tasks=tasks,
         executor=executor,
-        spared=spared,
-        replicated=tuple(replicated_ids(executor or {}).values()),
+        tasks_counted_as_done=spared,
+        replicated_volume_ids=tuple(replicated_ids(executor or {}).values()),
     )
 
 
@@ -95,7 +95,9 @@ def unconfirmed(ledger: Ledger, pod: Pod, seen: Launches) -> Iterator[str]:
     spec = ledger.service.pod(pod.type)
     told = {name for task in seen.values() for name in task.labels.get("done", "").split(",")}
     planned = planned_tasks(ledger.service, pod.type, pod.index)
-    if spared := [name for name in pod.spared if name in planned and name not in told]:
+    if spared := [
+        name for name in pod.tasks_counted_as_done if name in planned and name not in told
+    ]:
         yield (
             f"{', '.join(spared)} of {pod.name} will not run again on its data, although Mesos has"
             " forgotten whether it was done. To run it: `holdfast plan restart deploy` with its"
@@ -147,13 +149,13 @@ def _task(spec: TaskSpec, seen: SeenTask, pod: PodSpec, ledger: Ledger) -> Task:
         state=seen.state,
         ready=seen.state is TaskState.RUNNING and checked and not paused,
         since=seen.last,
-        launched=seen.first,
-        run=labels.get("run", ""),
+        launched_at=seen.first,
+        plan_run=labels.get("run", ""),
         ip=status.container_ip if status and not pod.uses_host_ports else None,
         paused=paused,
-        certified=Certified(float(ends), signer) if signer else None,
+        certificates=TaskCertificates(float(ends), signer) if signer else None,
     )
-    return replace(task, reached=task.config_id) if at_goal(spec, task) else task
+    return replace(task, goal_reached_under=task.config_id) if is_at_goal(spec, task) else task
 
 
 def _known_ports(spec: PodSpec, seen: Launches) -> dict[tuple[str, str], int]:
@@ -232,7 +234,7 @@ def _reservation(service: ServiceSpec, held: Holding, ports: tuple[Port, ...]) -
                 size_mb=resource.amount,
                 source=resource.source.raw if resource.source else None,
                 provider_id=resource.provider_id,
-                encryption=encryption_in(resource.labels),
+                encryption=encryption_from_labels(resource.labels),
                 new_key=resource.new_key,
             )
             for resource in held.resources

@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from holdfast.core.records.task_records import NEVER_STARTED
+from holdfast.core.records.task_records import NEVER_STARTED_STATES
 from holdfast.rebuild.choices import NOT_CONVERTED, RIGHT_FILE, CannotRebuild, Choices, Undecided
 from holdfast.rebuild.cluster import Cluster, SeenExecutor, SeenTask
 from holdfast.rebuild.holdings import Holding
@@ -142,7 +142,7 @@ class Evidence:
 
     def _launches(self) -> list[SeenTask]:
         tasks = (*self.instance.tasks, *self.instance.away)
-        return [task for task in tasks if task.state not in NEVER_STARTED]
+        return [task for task in tasks if task.state not in NEVER_STARTED_STATES]
 
     def _launched_on(self, holding: Holding) -> float:
         """Return when something was launched on it last; 0 if Mesos does not remember.

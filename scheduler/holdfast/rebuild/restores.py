@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from holdfast.core.records.half_restored import RESTORE_LABEL, source_from_text
 from holdfast.core.records.pods import BackupSource, Pod, Predecessor
-from holdfast.core.records.step_status import RESTART
+from holdfast.core.records.step_status import RESTART_RUN
 from holdfast.mesos.messages import TaskState
 from holdfast.rebuild.cluster import SeenTask
 from holdfast.rebuild.holdings import Holding
@@ -24,7 +24,7 @@ def last_restore(
     """
     tasks = [task for task in instance.tasks if held.has_run(task)]
     last = max(reversed(tasks), key=lambda task: task.launched, default=None)
-    if last is None or last.labels.get("run", "") not in ("", RESTART):
+    if last is None or last.labels.get("run", "") not in ("", RESTART_RUN):
         return None
     pod, backup = service.backups.get(instance.short_name(last), (None, None))
     if pod is None or backup is None or pod.type != type_of(instance.name):
@@ -59,4 +59,4 @@ def being_restored(pod: Pod, source: BackupSource | None) -> Pod:
     """Return the record of an instance that gets that backup; without one, the first one's data."""
     held = pod.reservation
     place = (held.ip, held.hostname) if held else ("", "")
-    return replace(pod, replaced=Predecessor(*place, source))
+    return replace(pod, predecessor=Predecessor(*place, source))

@@ -6,11 +6,12 @@ All or nothing: a pod instance without a record would be started a second time, 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from holdfast.core.instances.pod_plans import spared_tasks
-from holdfast.core.instances.replace import REPLACE, from_backup
-from holdfast.core.placement.owner import SERVICE, role_for, roles
+from holdfast.core.instances.pod_plans import tasks_skipped_by_replace
+from holdfast.core.instances.replace import REPLACE_HOOK, restore_cause
+from holdfast.core.placement.owner import SERVICE_LABEL, required_roles, role_for
 from holdfast.core.plans.derive import DEPLOY, RECOVERY
 from holdfast.core.records.adoption import Adoption
+from holdfast.core.records.backup_runs import Suspension
 from holdfast.core.records.causes import KEPT_TARGET
 from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.ledger import Ledger
@@ -18,7 +19,6 @@ from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.pods import BackupSource, Pod, Predecessor, Retired
 from holdfast.core.records.replicated import REPLICATED_LABEL
 from holdfast.core.records.reservations import Reservation
-from holdfast.core.records.runs import Suspension
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.records.triggers import TriggerRecord
 from holdfast.core.replicated.lost_restores import is_rebuilt
@@ -64,8 +64,8 @@ def _instance_line(pod: Pod) -> str:
         return f"{pod.name} has left its data for a restore of all instances, and waits"
     running = ", ".join(task.name for task in pod.tasks if task.live) or "nothing"
     volumes = _volumes(pod.reservation)
-    if pod.replicated:
-        volumes = f"replicated volumes: {', '.join(pod.replicated)}"
+    if pod.replicated_volume_ids:
+        volumes = f"replicated volumes: {', '.join(pod.replicated_volume_ids)}"
     line = f"{pod.name} on {pod.reservation.hostname}: {running} runs; {volumes}"
     paused = ", ".join(task.name for task in pod.tasks if task.paused)
     return f"{line}; paused: {paused}" if paused else line
@@ -114,8 +114,8 @@ class FoundService:
     def _left_to_adopt(self) -> list[str]:
         """Return the instances without a trace, if another scheduler has volumes in their role."""
         reserved = (each for agent in self._cluster.agents for each in agent.reserved)
-        foreign = {r.role for r in reserved if r.persistence_id and SERVICE not in r.labels}
-        if foreign.isdisjoint(roles(self._service)):
+        foreign = {r.role for r in reserved if r.persistence_id and SERVICE_LABEL not in r.labels}
+        if foreign.isdisjoint(required_roles(self._service)):
             return []
         untold = (name for name in self._wanted if name not in self._choices.lost)
         return [name for name in untold if not (self.holdings[name] or self.instances[name].away)]
@@ -273,7 +273,7 @@ class FoundService:
         add_configs(ledger, tasks)
         replicates = any(pod.replicated_volumes for pod in service.pods)
         counts = {pod.type: pod.count for pod in service.pods} if replicates else {}
-        ledger.put_orders(PlanOverrides(RECOVERY, rebuilt=True, rebuilt_counts=counts))
+        ledger.put_plan_overrides(PlanOverrides(RECOVERY, rebuilt=True, rebuilt_counts=counts))
         notes = list(_pause_schedules(ledger, now))
         for name, seen in launches.items():
             pod = pod_record(ledger, self.instances[name], self.present[name], seen)
@@ -283,7 +283,7 @@ class FoundService:
                 deployed = deployed or bool(self.present[name].replaces)
                 of = f"backup {source.snapshot}" if source.snapshot else "an unknown backup"
                 notes.append(f"{name} is being restored from {of}, and starts when that is done")
-            ledger.put_pod(replace(pod, deployed=target) if deployed else pod)
+            ledger.put_pod(replace(pod, deployed_config_id=target) if deployed else pod)
             if paused := frozenset(task.name for task in pod.tasks if task.paused):
                 ledger.put_paused(name, paused)
             notes += unconfirmed(ledger, pod, seen)
@@ -306,25 +306,35 @@ class FoundService:
                 ledger.give_up(copying)
                 notes.append(f"the move of {name} is cancelled: repeat `holdfast pod move {name}`")
         if differences := list(_differences(ledger, launches)):
-            ledger.put_orders(PlanOverrides(DEPLOY, interrupted=True, about=target))
+            ledger.put_plan_overrides(PlanOverrides(DEPLOY, interrupted=True, about=target))
             notes.append(
                 f"{'. '.join(differences)}. Nothing is restarted: the plan deploy is paused."
                 " `holdfast plan resume deploy` restarts them with this svc.yml, on their volumes"
             )
-        elif all(name in ledger.pods and ledger.pods[name].deployed for name in self._wanted):
-            ledger.set_deployed()
+        elif all(
+            name in ledger.pods and ledger.pods[name].deployed_config_id for name in self._wanted
+        ):
+            ledger.mark_deployed()
         ledger.drop_unused_configs(ledger.pods.values())
         return RebuiltService(ledger, tuple(notes))
 
     def _without_place(self, name: str, source: BackupSource | None, target: str) -> Pod:
         """Return the record of an instance that has left its volumes for a restore of all."""
-        pod = Pod(*type_and_index(name), deployed=target, hook=None if source else REPLACE)
+        pod = Pod(
+            *type_and_index(name),
+            deployed_config_id=target,
+            pending_hook=None if source else REPLACE_HOOK,
+        )
         spec = self._service.pod(pod.type)
         planned = planned_tasks(self._service, pod.type, pod.index)
         done = {task: target for task in planned if spec.ends(task)}
-        spared = done if source else spared_tasks(self._service, pod, done)
+        spared = done if source else tasks_skipped_by_replace(self._service, pod, done)
         agent = next(h.agent for h in self.holdings[name] if h.names & self._left_for.keys())
-        return replace(pod, spared=spared, replaced=Predecessor(agent.ip, agent.hostname, source))
+        return replace(
+            pod,
+            tasks_counted_as_done=spared,
+            predecessor=Predecessor(agent.ip, agent.hostname, source),
+        )
 
     def _retired(self, name: str, held: Holding, now: float) -> Retired:
         """Return the record of what the instance has left, with what restores tell of it."""
@@ -332,9 +342,9 @@ class FoundService:
         if is_half_copy(self.instances[name], held):
             return replace(left, reason=KEPT_TARGET)
         if source := broke_off(self._service, self.instances[name], held):
-            return replace(left, former=being_restored(left.former, source))
+            return replace(left, former_record=being_restored(left.former_record, source))
         if named := sorted(held.names & self._left_for.keys()):
-            return replace(left, reason=from_backup(self._left_for[named[0]]))
+            return replace(left, reason=restore_cause(self._left_for[named[0]]))
         return left
 
     def _retire(self, ledger: Ledger, name: str, now: float) -> list[str]:

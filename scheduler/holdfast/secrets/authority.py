@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from holdfast.core.launch.secrets import VALIDITY_SECONDS
-from holdfast.core.shortage import Signer, Stage
+from holdfast.core.shortage import RotationStage, Signer
 from holdfast.secrets.errors import AuthorityError
 from holdfast_executor.contract.confidential import Certificate
 
@@ -54,7 +54,7 @@ class Authority:
     chain: tuple[x509.Certificate, ...]
     roots: tuple[x509.Certificate, ...]
     key: AuthorityKey = field(repr=False)
-    stage: Stage | None = None
+    stage: RotationStage | None = None
 
     @cached_property
     def signer(self) -> Signer:

@@ -11,9 +11,9 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
 from holdfast.agent.backup import tool_folder
-from holdfast.core.backups.faults import repository_fault
+from holdfast.core.backups.unreliable import repository_fault
 from holdfast.core.launch.complete import Complete
-from holdfast.core.launch.secrets import Needs
+from holdfast.core.launch.secrets import SecretNeeds
 from holdfast.core.shortage import PodSecrets, Shortage
 from holdfast.inputs.text import encoding_of
 from holdfast.mesos.parse import parse_labels
@@ -162,7 +162,7 @@ class Delivery:
         store(advanced.to_record())
         self._own = advanced
 
-    def shortage(self, needs: Needs, now: float) -> Shortage:
+    def shortage(self, needs: SecretNeeds, now: float) -> Shortage:
         """Return what is missing, and which secrets have changed. `now` is the core's time."""
         known = self._looked_at
         self._looked_at = {each: self._look(each, known.get(each)) for each in needs.secrets}
@@ -183,7 +183,7 @@ class Delivery:
     def _look(self, wanted: PodSecrets, known: "_Looked | None") -> "_Looked":
         """Build the secrets of a pod as for a launch, unless nothing changed since `known`."""
         if self._store is None:
-            return _Looked((), NO_OWN_SECRETS if wanted.own else "")
+            return _Looked((), NO_OWN_SECRETS if wanted.is_task_specific else "")
         stamps: list[object] = []
         for secret in wanted.secrets:
             try:
@@ -193,7 +193,7 @@ class Delivery:
         if known is not None and known.stamps == stamps:
             return known
         try:
-            self._handed(wanted.handed(), wanted.image)
+            self._handed(wanted.for_executor(), wanted.has_image)
         except Unavailable as error:
             return _Looked(stamps, str(error))
         return _Looked(stamps, "")

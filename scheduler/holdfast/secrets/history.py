@@ -3,7 +3,7 @@
 import hashlib
 from collections.abc import Collection, Mapping
 
-from holdfast.core.shortage import Version
+from holdfast.core.shortage import SecretVersion
 from holdfast.secrets.store import SecretStore, Unavailable
 
 MOST_VERSIONS = 100
@@ -15,9 +15,9 @@ class History:
 
     def __init__(self, store: SecretStore) -> None:
         self._store = store
-        self._seen: dict[str, list[tuple[bytes, Version]]] = {}
+        self._seen: dict[str, list[tuple[bytes, SecretVersion]]] = {}
         self._numbers = 0
-        self.changed: Mapping[str, tuple[Version, ...]] = {}
+        self.changed: Mapping[str, tuple[SecretVersion, ...]] = {}
         """The versions of each secret that has had more than one, the latest last."""
 
     def look(self, paths: Collection[str], now: float) -> None:
@@ -33,7 +33,7 @@ class History:
             if not seen or seen[-1][0] != digest:
                 self._numbers += 1
                 same = (version.number for known, version in seen if known == digest)
-                seen.append((digest, Version(since, next(same, self._numbers))))
+                seen.append((digest, SecretVersion(since, next(same, self._numbers))))
                 del seen[:-MOST_VERSIONS]
         self.changed = {
             path: tuple(version for _, version in seen)

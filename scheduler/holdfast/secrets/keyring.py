@@ -11,8 +11,8 @@ from functools import partial
 import structlog
 
 from holdfast.core import effects as ef
-from holdfast.core.launch.encryption import UNPROVEN, referred_to
-from holdfast.core.records.encryption import FEATURE, Keys, KeyState
+from holdfast.core.launch.encryption import UNPROVEN, parse_key_reference
+from holdfast.core.records.encryption import ENCRYPTION_FEATURE, Keys, KeyState
 from holdfast.core.records.load import read_folder
 from holdfast.releases import REQUIRES
 from holdfast.secrets import sealing
@@ -94,7 +94,7 @@ class Keyring:
                 self._take_in(volume_id, record, is_stored=True)
         if folder:
             self._behind = {*self._records, *self._going}
-        if mirror and any(FEATURE in each.get(REQUIRES, ()) for each in stored.values()):
+        if mirror and any(ENCRYPTION_FEATURE in each.get(REQUIRES, ()) for each in stored.values()):
             mirror.need()
 
     # -- the engine's cycle ---------------------------------------------------------------------
@@ -162,7 +162,7 @@ class Keyring:
 
     def filled(self, wanted: VolumeKey) -> VolumeKey:
         """Return it with the key. Raises Unavailable."""
-        volume_id, secret, origin = referred_to(wanted)
+        volume_id, secret, origin = parse_key_reference(wanted)
         record = self._records.get(volume_id) or StoredKey("", "", secret, origin=origin)
         if wanted.identifier != UNPROVEN:
             record = replace(record, identifier=wanted.identifier)

@@ -12,7 +12,7 @@ from typing import Any, Self
 
 from cryptography import x509
 
-from holdfast.core.shortage import Stage
+from holdfast.core.shortage import RotationStage
 from holdfast.secrets import authority
 from holdfast.secrets.authority import Authority, to_pem
 from holdfast.secrets.errors import AuthorityError
@@ -70,10 +70,10 @@ class OwnAuthority:
         return record
 
     @property
-    def stage(self) -> Stage:
+    def stage(self) -> RotationStage:
         if self.coming is not None:
-            return Stage.COMING
-        return Stage.FORMER if self.former else Stage.ALONE
+            return RotationStage.COMING
+        return RotationStage.FORMER if self.former else RotationStage.ALONE
 
     @property
     def in_force(self) -> Authority:

@@ -7,11 +7,11 @@ from collections import defaultdict, deque
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.framework.config import Framework, framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.records.load import read_record
-from holdfast.core.records.policy import POLICY_PATH, POLICY_TEXT
+from holdfast.core.records.policy import POLICY_PATH, POLICY_TEXT_CODEC
 from holdfast.daemon.policy_file import PolicyFile
 from holdfast.mesos.parse import parse_offer, parse_task_status
 from holdfast.service.encode import from_json
@@ -22,10 +22,18 @@ from tests.unit.core.world import SETTINGS
 
 PARSERS = {"Offer": parse_offer, "TaskStatus": parse_task_status, "ServiceSpec": from_json}
 
+FORMER_CLASSES = {
+    "Answer": "RoleAnswer",
+    "Surveyed": "OldSchedulerSurveyed",
+    "DrillTold": "DrillNotificationAccepted",
+}
+FORMER_FIELDS = {("SwitchoverEnded", "said"): "last_output_line"}
+"""The present names of what the recordings call otherwise. Add a row when you rename one."""
+
 
 @functools.cache
 def _types_in(event):
-    """Return the classes in an event by name. After you rename one, add its former name here."""
+    """Return the classes in an event by name."""
     return {kind.__name__: kind for kind in (dict, frozenset, event, *classes(event))}
 
 
@@ -36,7 +44,8 @@ def _value(plain, event):
         case {"type": kind, "of": content}:
             return _types_in(event)[kind](_value(content, event))
         case {"type": kind, "fields": fields}:
-            return _types_in(event)[kind](**{k: _value(v, event) for k, v in fields.items()})
+            given = {FORMER_FIELDS.get((kind, k), k): _value(v, event) for k, v in fields.items()}
+            return _types_in(event)[FORMER_CLASSES.get(kind, kind)](**given)
         case list():
             return tuple(_value(each, event) for each in plain)
     return plain
@@ -60,7 +69,7 @@ class Replay:
 
     def _started(self, framework, now, start, **more):
         """Start without the file of the policy, so that the stored one counts."""
-        kept = read_record(self.records, POLICY_PATH, POLICY_TEXT.from_json)
+        kept = read_record(self.records, POLICY_PATH, POLICY_TEXT_CODEC.from_json)
         of_many = Framework(framework, "root", "sim-principal", "zk")
         ids = (f"{number:032x}" for number in itertools.count())
         return FrameworkScheduler(
@@ -80,6 +89,7 @@ class Replay:
         for theirs, own in self._own_ids.items():
             text = text.replace(theirs, own)
         kinds = vars(ev) | vars(od)
+        kinds |= {former: kinds[name] for former, name in FORMER_CLASSES.items() if name in kinds}
         heard = [_value(each, kinds[each["type"]]) for each in json.loads(text)]
         effects = step_with_echo(self.core, heard, now)
         self.effects += effects

@@ -11,9 +11,9 @@ from holdfast.backup.listing import Lister
 from holdfast.backup.repositories import Repositories, Repository
 from holdfast.backup.watch import RepositoryWatch
 from holdfast.core import events as ev
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from holdfast.core.conditions.images import FIRST_FILE_SECONDS
-from holdfast.core.conditions.volumes import DESTROY_SECONDS
+from holdfast.core.conditions.volumes import DESTROY_OVERDUE_SECONDS
 from holdfast.service.image_pins import with_pins
 from holdfast.service.model import ImageConfig, ImagePin
 from holdfast_executor.contract import volume_use
@@ -54,20 +54,20 @@ def _in_state(stage, **state):
     return stage.world.reports.states.clear
 
 
-@STATES.row(Code.VOLUME_FILLING)
+@STATES.row(ConditionCode.VOLUME_FILLING)
 def a_volume_is_at_98_percent(stage):
     stage.install()
     _used(stage, 98.0)
     return OWN_COMMAND
 
 
-@STATES.row(Code.DISK_FILLING)
+@STATES.row(ConditionCode.DISK_FILLING)
 def others_fill_the_disk_of_a_volume(stage):
     stage.install(pod=ONE)
     return _used(stage, 10.0, free=50.0)
 
 
-@STATES.row(Code.VOLUME_FULL_SOON, slow=True)
+@STATES.row(ConditionCode.VOLUME_FULL_SOON, slow=True)
 def a_volume_fills_within_hours(stage):
     stage.install(pod=ONE)
     for used in range(50, 64, 2):
@@ -76,37 +76,37 @@ def a_volume_fills_within_hours(stage):
     return mend
 
 
-@STATES.row(Code.INODES_LOW)
+@STATES.row(ConditionCode.INODES_LOW)
 def few_inodes_are_left(stage):
     return _in_state(stage, inodes=1000, inodes_free=50)
 
 
-@STATES.row(Code.VOLUME_FULL)
+@STATES.row(ConditionCode.VOLUME_FULL)
 def no_inodes_are_left(stage):
     return _in_state(stage, inodes=1000, inodes_free=0)
 
 
-@STATES.row(Code.VOLUME_READ_ONLY)
+@STATES.row(ConditionCode.VOLUME_READ_ONLY)
 def a_folder_is_given_to_another_user(stage):
     return _in_state(stage, fault=volume_use.DENIED, error="Permission denied")
 
 
-@STATES.row(Code.VOLUME_READ_ONLY)
+@STATES.row(ConditionCode.VOLUME_READ_ONLY)
 def the_kernel_makes_a_file_system_read_only(stage):
     return _in_state(stage, fault=volume_use.READ_ONLY, error="Read-only file system")
 
 
-@STATES.row(Code.VOLUME_IO_ERROR)
+@STATES.row(ConditionCode.VOLUME_IO_ERROR)
 def a_disk_gives_errors(stage):
     return _in_state(stage, fault=volume_use.IO_ERROR, error="Input/output error")
 
 
-@STATES.row(Code.VOLUME_VANISHED)
+@STATES.row(ConditionCode.VOLUME_VANISHED)
 def a_volume_is_deleted_under_its_server(stage):
     return _in_state(stage, fault=volume_use.VANISHED, error="No such file or directory")
 
 
-@STATES.row(Code.VOLUME_MISMATCH, task_fails=True)
+@STATES.row(ConditionCode.VOLUME_MISMATCH, task_fails=True)
 def another_folder_takes_the_place_of_a_volume(stage):
     stage.install()
     volume = stage.agent().volumes[stage.volume()]
@@ -115,7 +115,7 @@ def another_folder_takes_the_place_of_a_volume(stage):
     return partial(setattr, volume, "folder", right)
 
 
-@STATES.row(Code.VOLUME_UNMEASURED)
+@STATES.row(ConditionCode.VOLUME_UNMEASURED)
 def an_executor_reports_nothing(stage):
     stage.install(pod=ONE)
     stage.world.reports.silent.add("db-0")
@@ -123,14 +123,14 @@ def an_executor_reports_nothing(stage):
     return stage.world.reports.silent.clear
 
 
-@STATES.row(Code.GROWTH_PROPOSED)
+@STATES.row(ConditionCode.GROWTH_PROPOSED)
 def a_volume_waits_for_the_approval_to_grow(stage):
     stage.install(pod=ONE, task=_growing(approve=True))
     _used(stage, 85.0)
     return OWN_COMMAND
 
 
-@STATES.row(Code.GROWTH_INACTIVE)
+@STATES.row(ConditionCode.GROWTH_INACTIVE)
 def an_executor_is_too_old_to_measure_a_volume_that_should_grow(stage):
     with executors_of("0.1.0", lambda: True):
         stage.install(pod=ONE)
@@ -138,18 +138,18 @@ def an_executor_is_too_old_to_measure_a_volume_that_should_grow(stage):
     return lambda: stage.type("holdfast pod restart db-0")
 
 
-@STATES.row(Code.VOLUME_NOT_DESTROYED)
+@STATES.row(ConditionCode.VOLUME_NOT_DESTROYED)
 def the_machine_of_a_volume_to_be_destroyed_is_gone(stage):
     stage.install(pod=ONE)
     former = stage.volume()
     stage.agent().cut_off()
-    stage.until(lambda: Code.AGENT_UNREACHABLE in stage.codes())
+    stage.until(lambda: ConditionCode.AGENT_UNREACHABLE in stage.codes())
     stage.type("holdfast pod replace db-0 --yes-empty db-0")
     stage.until(lambda: not stage.codes())
     stage.type(f"holdfast volumes destroy {former}", former)
     stage.wait(60.0)
     assert not stage.codes()
-    stage.ahead += DESTROY_SECONDS
+    stage.ahead += DESTROY_OVERDUE_SECONDS
     stage.restart()
     return lambda: stage.type(f"holdfast volumes forget {former}")
 
@@ -166,21 +166,21 @@ def _without_defect(stage, command):
     return mend
 
 
-@STATES.row(Code.BACKUP_LATE, slow=True)
+@STATES.row(ConditionCode.BACKUP_LATE, slow=True)
 def the_schedule_is_left_stopped_for_two_runs(stage):
     stage.install_with_backups(SCHEDULED)
     stage.type(f"holdfast plan stop {BACK_UP}")
     return lambda: stage.type(f"holdfast plan resume {BACK_UP}")
 
 
-@STATES.row(Code.BACKUP_SUSPENDED)
+@STATES.row(ConditionCode.BACKUP_SUSPENDED)
 def the_schedule_is_paused(stage):
     stage.install_with_backups(SCHEDULED)
     stage.type(f"holdfast plan pause {BACK_UP}")
     return OWN_COMMAND
 
 
-@STATES.row(Code.BACKUP_IMPOSSIBLE)
+@STATES.row(ConditionCode.BACKUP_IMPOSSIBLE)
 def a_scheduler_is_started_without_the_repository(stage):
     def restart_with(name):
         stage.repositories = {name: None}
@@ -191,7 +191,7 @@ def a_scheduler_is_started_without_the_repository(stage):
     return lambda: restart_with(REPOSITORY)
 
 
-@STATES.row(Code.BACKUP_FAILED, task_fails=True)
+@STATES.row(ConditionCode.BACKUP_FAILED, task_fails=True)
 def the_dump_fails(stage):
     stage.install_with_backups(BY_HAND)
     _with_defect(stage, Defect.FAIL)
@@ -199,7 +199,7 @@ def the_dump_fails(stage):
     return _without_defect(stage, f"holdfast plan start {BACK_UP}")
 
 
-@STATES.row(Code.BACKUP_DOUBTFUL)
+@STATES.row(ConditionCode.BACKUP_DOUBTFUL)
 def a_line_of_the_dump_fails_and_the_rest_succeeds(stage):
     stage.install_with_backups(BY_HAND)
     _with_defect(stage, Defect.LOSE_LINE)
@@ -207,7 +207,7 @@ def a_line_of_the_dump_fails_and_the_rest_succeeds(stage):
     return _without_defect(stage, f"holdfast plan start {BACK_UP}")
 
 
-@STATES.row(Code.BACKUP_STOP_LONG, slow=True)
+@STATES.row(ConditionCode.BACKUP_STOP_LONG, slow=True)
 def the_storage_hangs_while_the_server_is_stopped(stage):
     stage.patch.setattr(services, "TIMEOUT", 900)
     stage.install_with_backups(replace(BY_HAND, snapshot="stop"))
@@ -219,14 +219,14 @@ def the_storage_hangs_while_the_server_is_stopped(stage):
     return OWN_COMMAND
 
 
-@STATES.row(Code.TRANSFER_STALLED, slow=True)
+@STATES.row(ConditionCode.TRANSFER_STALLED, slow=True)
 def the_dump_hangs(stage):
     """The report of the executor is made up."""
 
     def report():
         task = stage.scheduler.view.pods["db-0"].task(BACK_UP)
         if task.live:
-            idle = stage.scheduler.view.at - task.launched
+            idle = stage.scheduler.view.taken_at - task.launched_at
             stage.scheduler.post(ev.ProgressReported(task.id, Progress(Stage.SAVE, 9, 0, 0, idle)))
         stage.world.clock.after(20.0, report)
 
@@ -236,11 +236,11 @@ def the_dump_hangs(stage):
     stage.world.backups.operator.back_up()
     report()
     stage.wait(550.0)
-    assert Code.TRANSFER_STALLED not in stage.codes()
+    assert ConditionCode.TRANSFER_STALLED not in stage.codes()
     return stage.world.backups.site.defects.clear
 
 
-@STATES.row(Code.TEST_RESTORE_BLOCKED, task_fails=True)
+@STATES.row(ConditionCode.TEST_RESTORE_BLOCKED, task_fails=True)
 def the_storage_refuses_a_test_restore(stage):
     def mend():
         faults.clear()
@@ -253,7 +253,7 @@ def the_storage_refuses_a_test_restore(stage):
     return mend
 
 
-@STATES.row(Code.TEST_RESTORE_FAILED, task_fails=True)
+@STATES.row(ConditionCode.TEST_RESTORE_FAILED, task_fails=True)
 def the_test_restore_rejects_the_backup(stage):
     stage.install_with_backups(BY_HAND)
     _with_defect(stage, Defect.REJECT)
@@ -261,7 +261,7 @@ def the_test_restore_rejects_the_backup(stage):
     return _without_defect(stage, f"holdfast plan start {VERIFY}")
 
 
-@STATES.row(Code.TEST_RESTORE_LATE, slow=True)
+@STATES.row(ConditionCode.TEST_RESTORE_LATE, slow=True)
 def the_test_restores_are_left_stopped(stage):
     stage.install_with_backups(BY_HAND)
     stage.type(f"holdfast plan stop {VERIFY}")
@@ -275,12 +275,12 @@ def _checked(stage, event):
     return lambda: setattr(stage, "checked", well)
 
 
-@STATES.row(Code.REPOSITORY_FAILS)
+@STATES.row(ConditionCode.REPOSITORY_FAILS)
 def the_repository_refuses_the_password(stage):
     return _checked(stage, ev.RepositoriesChecked(NAME, {REPOSITORY: "the password is wrong"}))
 
 
-@STATES.row(Code.REPOSITORY_FAILS, slow=True)
+@STATES.row(ConditionCode.REPOSITORY_FAILS, slow=True)
 def the_disk_of_the_repository_is_not_mounted(stage):
     """The real watch looks at a real folder, which lacks the backup that the records have."""
     stage.install_with_backups(BY_HAND)
@@ -290,7 +290,7 @@ def the_disk_of_the_repository_is_not_mounted(stage):
     watch.step(partial(setattr, stage, "checked"), 0.0)
 
 
-@STATES.row(Code.REPOSITORY_FILLING, slow=True)
+@STATES.row(ConditionCode.REPOSITORY_FILLING, slow=True)
 def the_watch_finds_the_disk_of_a_folder_nearly_full(stage):
     """The real watch looks at a real folder, whose disk has made-up numbers."""
     stage.repositories = {REPOSITORY: None}
@@ -303,26 +303,26 @@ def the_watch_finds_the_disk_of_a_folder_nearly_full(stage):
     watch.step(partial(setattr, stage, "checked"), 0.0)
 
 
-@STATES.row(Code.REPOSITORY_FILLING)
+@STATES.row(ConditionCode.REPOSITORY_FILLING)
 def the_disk_of_the_repository_is_at_96_percent(stage):
     return _checked(
         stage, ev.RepositoriesChecked(NAME, {}, disks={REPOSITORY: (96 << 30, 4 << 30)})
     )
 
 
-@STATES.row(Code.REPOSITORY_SETTINGS)
+@STATES.row(ConditionCode.REPOSITORY_SETTINGS)
 def a_change_of_the_password_is_left_unfinished(stage):
-    return _checked(stage, ev.RepositoriesChecked(NAME, {}, changing=(REPOSITORY,)))
+    return _checked(stage, ev.RepositoriesChecked(NAME, {}, changing_passwords=(REPOSITORY,)))
 
 
-@STATES.row(Code.REPOSITORY_UNCHECKED, slow=True)
+@STATES.row(ConditionCode.REPOSITORY_UNCHECKED, slow=True)
 def the_look_at_the_repository_hangs(stage):
     mend = _checked(stage, None)
     stage.wait(3600.0)
     return mend
 
 
-@STATES.row(Code.NOT_RESTORED)
+@STATES.row(ConditionCode.NOT_RESTORED)
 def an_instance_is_replaced_and_not_restored(stage):
     stage.install_with_backups(BY_HAND)
     former = stage.volume()
@@ -330,7 +330,7 @@ def an_instance_is_replaced_and_not_restored(stage):
     return lambda: stage.type(f"holdfast volumes restore {former}")
 
 
-@STATES.row(Code.RESTORE_FAILING, task_fails=True)
+@STATES.row(ConditionCode.RESTORE_FAILING, task_fails=True)
 def the_storage_refuses_a_restore(stage):
     stage.install_with_backups(BY_HAND)
     faults = stage.world.backups.site.storage.faults
@@ -339,7 +339,7 @@ def the_storage_refuses_a_restore(stage):
     return faults.clear
 
 
-@STATES.row(Code.DATA_OUTSIDE_VOLUME)
+@STATES.row(ConditionCode.DATA_OUTSIDE_VOLUME)
 def the_image_keeps_its_data_beside_the_volume(stage):
     pin = ImagePin(f"sha256:{'4f' * 32}", config=ImageConfig(volumes=("/var/lib/db",)))
     pod = {**ONE, "image": "db:1"}
@@ -349,7 +349,7 @@ def the_image_keeps_its_data_beside_the_volume(stage):
     return partial(stage.update, pod={**pod, "scratch": ["/var/lib/db"]})
 
 
-@STATES.row(Code.VOLUME_UNUSED)
+@STATES.row(ConditionCode.VOLUME_UNUSED)
 def an_image_that_declares_no_path_writes_beside_the_volume(stage):
     stage.begin(definition(pod={**ONE, "image": "db:1", "mounts": {"/date": "data"}}), 2)
     for agent in stage.world.agents:
@@ -361,7 +361,7 @@ def an_image_that_declares_no_path_writes_beside_the_volume(stage):
     return partial(states.update, {stage.volume(): empty._replace(has_files=1)})
 
 
-@STATES.row(Code.RESERVATIONS_EXPOSED)
+@STATES.row(ConditionCode.RESERVATIONS_EXPOSED)
 def an_earlier_release_has_reserved_in_the_role_of_a_group(stage):
     with old_labels():
         stage.begin(replace(definition(ONE), group_role="group"), 1)

@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
-from holdfast.core.conditions.codes import Code
-from holdfast.core.records.drills import BY_SCHEDULE, DRILL_RUN, DRILLS
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.records.drills import BY_SCHEDULE, DRILL_RUN_CODEC, DRILLS_FOLDER
 from holdfast.service.hosted import record_path
 from holdfast.state.store import encode
 from tests.simulation.bad_states.stage import NAME
@@ -17,12 +17,14 @@ PROBED = {"probe": {"write": "write", "read": "read"}}
 
 def has_run(stage, result):
     """A former scheduler has stored a run. simulation/parts/drills has how it comes to that."""
-    run = replace(ran(1, result=result, began=stage.scheduler.view.at), by=BY_SCHEDULE)
-    stage.world.records.raw[record_path(NAME, DRILLS + run.id)] = encode(DRILL_RUN.to_json(run))
+    run = replace(ran(1, result=result, began=stage.scheduler.view.taken_at), by=BY_SCHEDULE)
+    stage.world.records.raw[record_path(NAME, DRILLS_FOLDER + run.id)] = encode(
+        DRILL_RUN_CODEC.to_json(run)
+    )
     stage.restart()
 
 
-@STATES.row(Code.DRILL_FAILED)
+@STATES.row(ConditionCode.DRILL_FAILED)
 def a_drill_finds_two_copies_in_one_zone(stage):
     rules = '[["hostname", "UNIQUE"], ["hostname", "LIKE", "host-[124]"]]'
     stage.install(pod={"placement": rules}, drills=PROBED)
@@ -30,21 +32,21 @@ def a_drill_finds_two_copies_in_one_zone(stage):
     return lambda: stage.type("holdfast drill dismiss")
 
 
-@STATES.row(Code.DRILL_LOST_WRITES)
+@STATES.row(ConditionCode.DRILL_LOST_WRITES)
 def a_drill_has_lost_writes(stage):
     stage.install(drills=PROBED)
     has_run(stage, "lost")
     return lambda: stage.type("holdfast drill dismiss kill-task")
 
 
-@STATES.row(Code.DRILL_NOT_UNDONE)
+@STATES.row(ConditionCode.DRILL_NOT_UNDONE)
 def the_undo_of_a_drill_has_failed(stage):
     stage.install(drills=PROBED)
     has_run(stage, "stuck")
     return lambda: stage.type("holdfast drill dismiss")
 
 
-@STATES.row(Code.DRILL_LATE)
+@STATES.row(ConditionCode.DRILL_LATE)
 def no_scheduled_drill_has_run_for_a_week(stage):
     stage.install(drills={**PROBED, "schedule": {"every": "1d"}})
     stage.ahead = 9 * 86400.0

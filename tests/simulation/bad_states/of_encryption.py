@@ -3,7 +3,7 @@
 import random
 from functools import partial
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from tests.simulation.bad_states.stage import definition
 from tests.simulation.bad_states.state import Table
 from tests.simulation.parts.encryption.part import Encryption
@@ -26,21 +26,21 @@ def install(stage, encryption):
     return places
 
 
-@STATES.row(Code.VOLUME_KEY_MISSING)
+@STATES.row(ConditionCode.VOLUME_KEY_MISSING)
 def the_secret_of_a_volume_is_changed(stage):
     places = install(stage, {"secret": SECRET})
     places.value = VALUE[::-1]
     return partial(setattr, places, "value", VALUE)
 
 
-@STATES.row(Code.VOLUME_KEYS_NOT_COPIED)
+@STATES.row(ConditionCode.VOLUME_KEYS_NOT_COPIED)
 def the_folder_of_keys_is_not_mounted(stage):
     places = install(stage, True)
     places.folder.away = True
     return partial(setattr, places.folder, "away", False)
 
 
-@STATES.row(Code.ENCRYPTION_PENDING)
+@STATES.row(ConditionCode.ENCRYPTION_PENDING)
 def encryption_is_asked_of_a_plain_volume(stage):
     install(stage, False)
     plain = stage.volume()

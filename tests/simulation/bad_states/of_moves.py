@@ -2,7 +2,7 @@
 
 from functools import partial
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from tests.simulation.bad_states.stage import definition
 from tests.simulation.bad_states.state import OWN_COMMAND, Table
 from tests.simulation.parts.moves.part import Moves
@@ -40,18 +40,18 @@ def crash_on_target(stage):
     return crashing.clear
 
 
-@STATES.row(Code.MOVE_FAILED, slow=True)
+@STATES.row(ConditionCode.MOVE_FAILED, slow=True)
 def an_agent_has_no_rsync(stage):
     install(stage)
     agent = stage.agent()
     agent.lacks_rsync = True
     stage.world.order("pod move", "db-0")
-    stage.until(lambda: Code.MOVE_FAILED in stage.codes())
+    stage.until(lambda: ConditionCode.MOVE_FAILED in stage.codes())
     agent.lacks_rsync = False
     return OWN_COMMAND
 
 
-@STATES.row(Code.MOVE_BLOCKED)
+@STATES.row(ConditionCode.MOVE_BLOCKED)
 def no_machine_is_left_for_an_evacuation(stage):
     install(stage, pod={"count": 5})
     host = host_of(stage)
@@ -60,7 +60,7 @@ def no_machine_is_left_for_an_evacuation(stage):
     return partial(stage.type, f"holdfast maintenance end {host}")
 
 
-@STATES.row(Code.MOVE_NOT_STARTED, task_fails=True)
+@STATES.row(ConditionCode.MOVE_NOT_STARTED, task_fails=True)
 def a_server_crashes_on_its_new_agent(stage):
     install(stage, task={"readiness-check": {"cmd": "test -f ready", "interval": 5, "timeout": 5}})
     mend = crash_on_target(stage)

@@ -5,7 +5,7 @@ from dataclasses import replace
 import yaml
 
 from holdfast.core import events as ev
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from holdfast.core.records.policy import PolicyInForce, PolicyText
 from holdfast.service.policy.read import parse_policy
 from tests.simulation.bad_states.state import Table
@@ -22,14 +22,14 @@ def in_force(stage, rules, **top):
     return known
 
 
-@STATES.row(Code.GUARDRAIL_BROKEN)
+@STATES.row(ConditionCode.GUARDRAIL_BROKEN)
 def the_regions_of_a_class_change(stage):
     stage.install()
     in_force(stage, {"regions": ["there"]})
     return lambda: in_force(stage, {"regions": ["here", "there"]})
 
 
-@STATES.row(Code.DATA_CLASS_UNKNOWN)
+@STATES.row(ConditionCode.DATA_CLASS_UNKNOWN)
 def the_policy_lacks_the_class_of_the_service(stage):
     stage.install()
     known = in_force(stage, {})
@@ -37,9 +37,11 @@ def the_policy_lacks_the_class_of_the_service(stage):
     return lambda: in_force(stage, {})
 
 
-@STATES.row(Code.POLICY_UNUSABLE)
+@STATES.row(ConditionCode.POLICY_UNUSABLE)
 def the_file_of_the_policy_gets_a_mistake(stage):
     stage.install()
-    known, now = in_force(stage, {}), stage.scheduler.view.at
-    stage.scheduler.post(ev.PolicyRead(replace(known, trouble="policy.yml:3: a typo", since=now)))
+    known, now = in_force(stage, {}), stage.scheduler.view.taken_at
+    stage.scheduler.post(
+        ev.PolicyRead(replace(known, file_problem="policy.yml:3: a typo", since=now))
+    )
     return lambda: in_force(stage, {})

@@ -9,13 +9,13 @@ import pytest
 import requests
 from cryptography.hazmat.primitives import serialization
 
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.api.auth.credentials_file import CredentialsFile
 from holdfast.api.server.server import ApiServer
 from holdfast.backup.records import keep_copies
 from holdfast.core.conditions import summary
 from holdfast.core.conditions.certificates import DAY
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from holdfast.mesos.service_account import LoginFailed, ServiceAccount, parse_credential
 from holdfast.secrets import authority
 from holdfast.service.admission.commands import digest
@@ -38,14 +38,14 @@ ENDPOINT = {"pod": "db", "port": "client"}
 ENCRYPTED = {"pod": {"count": 1}, "task": {"transport-encryption": [{"name": "n", "type": "TLS"}]}}
 
 
-@STATES.row(Code.MESOS_DISCONNECTED, health=503)
+@STATES.row(ConditionCode.MESOS_DISCONNECTED, health=503)
 def no_master_leads(stage):
     stage.install()
     stage.world.fail_over(120.0)
     return lambda: stage.wait(120.0)
 
 
-@STATES.row(Code.MESOS_TOO_OLD)
+@STATES.row(ConditionCode.MESOS_TOO_OLD)
 def the_master_has_a_version_that_executors_crash(stage):
     def elect(version):
         stage.world.master.version = version
@@ -56,7 +56,7 @@ def the_master_has_a_version_that_executors_crash(stage):
     return lambda: elect("1.7.1")
 
 
-@STATES.row(Code.ZOOKEEPER_LOST)
+@STATES.row(ConditionCode.ZOOKEEPER_LOST)
 def zookeeper_is_away(stage):
     """The notification is sent when ZooKeeper is back, because it is stored first."""
     stage.install()
@@ -64,7 +64,7 @@ def zookeeper_is_away(stage):
     return lambda: None
 
 
-@STATES.row(Code.INTERNAL_ERROR)
+@STATES.row(ConditionCode.INTERNAL_ERROR)
 def a_rule_has_a_bug(stage):
     stage.install()
     right = summary.of_cluster
@@ -72,7 +72,7 @@ def a_rule_has_a_bug(stage):
     return lambda: stage.patch.setattr(summary, "of_cluster", right)
 
 
-@STATES.row(Code.TASKS_UNCONFIRMED)
+@STATES.row(ConditionCode.TASKS_UNCONFIRMED)
 def an_agent_does_not_register_with_the_new_master(stage):
     stage.install()
     stage.agent().cut_off()
@@ -81,7 +81,7 @@ def an_agent_does_not_register_with_the_new_master(stage):
     return lambda: stage.agent().join(reset=True)
 
 
-@STATES.row(Code.RECORDS_OUTDATED)
+@STATES.row(ConditionCode.RECORDS_OUTDATED)
 def zookeeper_is_restored_from_an_old_copy(stage):
     stage.install()
     raw, old = stage.world.records.raw, dict(stage.world.records.raw)
@@ -92,7 +92,7 @@ def zookeeper_is_restored_from_an_old_copy(stage):
     raw.update(old)
 
 
-@STATES.row(Code.RECORDS_NOT_COPIED)
+@STATES.row(ConditionCode.RECORDS_NOT_COPIED)
 def the_repository_takes_no_records(stage):
     def copy(save):
         stops = iter((False, True))
@@ -101,7 +101,7 @@ def the_repository_takes_no_records(stage):
         keep_copies(archive, stage.scheduler.store.load, once, tell=stage.scheduler.monitor.copied)
 
     def refuse(records, witnesses):
-        raise Failed("the disk of the repository is full", Trouble.FULL)
+        raise Failed("the disk of the repository is full", FailureCode.FULL)
 
     stage.install()
     stage.scheduler.monitor.copied()
@@ -109,23 +109,23 @@ def the_repository_takes_no_records(stage):
     return lambda: copy(lambda records, witnesses: None)
 
 
-@STATES.row(Code.STANDBY_MISSING)
+@STATES.row(ConditionCode.STANDBY_MISSING)
 def the_standby_is_gone(stage):
     stage.install()
     stage.scheduler.monitor.standbys, stage.scheduler.waiting = 1, ()
     return lambda: setattr(stage.scheduler, "waiting", ("two.example:8080",))
 
 
-@STATES.row(Code.NOTIFICATIONS_FAIL)
+@STATES.row(ConditionCode.NOTIFICATIONS_FAIL)
 def a_receiver_of_notifications_is_down(stage):
     def mend():
         stage.audit_is_down = False
-        soon(lambda: not stage.scheduler.monitor.vitals().routes)
+        soon(lambda: not stage.scheduler.monitor.vitals().failing_routes)
 
     stage.install()
     stage.audit_is_down = True
     stage.type("holdfast pod restart db-0")
-    soon(lambda: stage.scheduler.monitor.vitals().routes)
+    soon(lambda: stage.scheduler.monitor.vitals().failing_routes)
     return mend
 
 
@@ -141,19 +141,19 @@ def _with_token(stage, expires):
     return lambda: _write_token(stage, "null")
 
 
-@STATES.row(Code.TOKEN_EXPIRING)
+@STATES.row(ConditionCode.TOKEN_EXPIRING)
 def a_token_of_the_api_expires_in_three_days(stage):
     return _with_token(stage, datetime.datetime.fromtimestamp(START + 3 * DAY, datetime.UTC).date())
 
 
-@STATES.row(Code.CREDENTIALS_INVALID)
+@STATES.row(ConditionCode.CREDENTIALS_INVALID)
 def the_credentials_file_gets_a_date_that_does_not_exist(stage):
     mend = _with_token(stage, "null")
     _write_token(stage, "2099-02-30")
     return mend
 
 
-@STATES.row(Code.LOGIN_FAILING, slow=True)
+@STATES.row(ConditionCode.LOGIN_FAILING, slow=True)
 def the_login_server_gives_no_token(stage):
     stage.install(pod={"count": 1})
     with login_server() as login:
@@ -165,7 +165,7 @@ def the_login_server_gives_no_token(stage):
     return stage.restart
 
 
-@STATES.row(Code.QUARANTINED)
+@STATES.row(ConditionCode.QUARANTINED)
 def a_volume_has_no_record(stage):
     stage.install()
     stage.patch.setattr(neighbour, "NEIGHBOUR", stage.world.master.framework_id)
@@ -174,10 +174,10 @@ def a_volume_has_no_record(stage):
     return lambda: stage.type("holdfast volumes destroy foreign-1", "foreign-1")
 
 
-@STATES.row(Code.RESERVATION_DUPLICATED)
+@STATES.row(ConditionCode.RESERVATION_DUPLICATED)
 def a_machine_is_cloned(stage):
     stage.begin(definition(), 6, Clones())
-    stage.until(lambda: stage.scheduler.view.deployed and not stage.codes())
+    stage.until(lambda: stage.scheduler.view.deployed_config_id and not stage.codes())
     make_clone(stage.world, 0)
 
     def destroy():
@@ -187,7 +187,7 @@ def a_machine_is_cloned(stage):
     return destroy
 
 
-@STATES.row(Code.ADOPTION_TWIN)
+@STATES.row(ConditionCode.ADOPTION_TWIN)
 def marathon_replaces_an_adopted_instance(stage):
     old = Marathon()
     stage.begin(adoption_services.definition(old), 4, Adoption(old))
@@ -198,20 +198,20 @@ def marathon_replaces_an_adopted_instance(stage):
 
     def delete_the_app_and_finish():
         old.tear_down()
-        stage.until(lambda: Code.ADOPTION_TWIN not in stage.codes())
+        stage.until(lambda: ConditionCode.ADOPTION_TWIN not in stage.codes())
         stage.type("holdfast adopt finish --confirm sim")
 
     return delete_the_app_and_finish
 
 
-@STATES.row(Code.DEFINITION_REFUSED, health=500)
+@STATES.row(ConditionCode.DEFINITION_REFUSED, health=500)
 def svc_yml_has_fewer_instances(stage):
     stage.install()
     stage.update(pod={"count": 2})
     return stage.update
 
 
-@STATES.row(Code.UPDATE_UNDONE)
+@STATES.row(ConditionCode.UPDATE_UNDONE)
 def a_changed_svc_yml_lacks_an_earlier_update(stage):
     stage.install()
     stage.world.order_update(definition(endpoints={"all": ENDPOINT}))
@@ -220,7 +220,7 @@ def a_changed_svc_yml_lacks_an_earlier_update(stage):
     return lambda: stage.world.order_update(definition(endpoints={"all": ENDPOINT}))
 
 
-@STATES.row(Code.COMMAND_NOT_ALLOWED)
+@STATES.row(ConditionCode.COMMAND_NOT_ALLOWED)
 def a_scheduler_lacks_the_permission_for_a_command(stage):
     def restart_with(*commands):
         stage.allowed = frozenset(map(digest, commands))
@@ -234,7 +234,7 @@ def a_scheduler_lacks_the_permission_for_a_command(stage):
     return lambda: restart_with("true")
 
 
-@STATES.row(Code.NAME_CLASH)
+@STATES.row(ConditionCode.NAME_CLASH)
 def an_endpoint_has_the_name_of_a_task(stage):
     """An earlier release has accepted that."""
     spec = definition(endpoints={"all": ENDPOINT})
@@ -244,7 +244,7 @@ def an_endpoint_has_the_name_of_a_task(stage):
     return stage.update
 
 
-@STATES.row(Code.PLAN_WAITING)
+@STATES.row(ConditionCode.PLAN_WAITING)
 def an_update_meets_a_paused_plan(stage):
     stage.install()
     stage.type("holdfast plan pause deploy")
@@ -252,7 +252,7 @@ def an_update_meets_a_paused_plan(stage):
     return OWN_COMMAND
 
 
-@STATES.row(Code.PLAN_WAITING)
+@STATES.row(ConditionCode.PLAN_WAITING)
 def a_canary_is_forgotten(stage):
     phases = {"db": {"pod": "db", "strategy": "serial-canary"}}
     plans = {"deploy": {"phases": {"db": {"pod": "db"}}}, "update": {"phases": phases}}
@@ -261,7 +261,7 @@ def a_canary_is_forgotten(stage):
     return OWN_COMMAND
 
 
-@STATES.row(Code.STEP_SKIPPED)
+@STATES.row(ConditionCode.STEP_SKIPPED)
 def an_update_is_marked_as_complete_and_never_done(stage):
     stage.install(pod={"count": 1})
     stage.type("holdfast plan pause deploy")
@@ -289,28 +289,28 @@ def with_triggers(triggers, command="finish", **pod):
     return keys
 
 
-@STATES.row(Code.PLAN_LATE)
+@STATES.row(ConditionCode.PLAN_LATE)
 def a_repair_takes_longer_than_its_schedule_allows(stage):
     stage.install(**with_triggers({"schedule": "* * * * *", "late-after": "2m"}, "run", count=1))
     stage.wait(120.0)
     return lambda: stage.update(**with_triggers({"schedule": "@yearly"}, count=1))
 
 
-@STATES.row(Code.PLAN_SUSPENDED)
+@STATES.row(ConditionCode.PLAN_SUSPENDED)
 def a_schedule_is_left_paused(stage):
     stage.install(**with_triggers({"schedule": "@yearly"}, count=1))
     stage.type("holdfast plan pause job")
     return OWN_COMMAND
 
 
-@STATES.row(Code.PLAN_TIMED_OUT)
+@STATES.row(ConditionCode.PLAN_TIMED_OUT)
 def the_task_for_users_hangs(stage):
     triggers = {"after-change": ["job"], "timeout": "1m"}
     stage.install(**with_triggers(triggers, "run", count=1))
     return lambda: stage.update(**with_triggers(triggers, count=1))
 
 
-@STATES.row(Code.PLAN_STUCK, slow=True)
+@STATES.row(ConditionCode.PLAN_STUCK, slow=True)
 def a_repair_never_ends(stage):
     stage.install(**with_job("repair", "run", count=1))
     stage.type("holdfast plan start repair")
@@ -318,7 +318,7 @@ def a_repair_never_ends(stage):
     return lambda: stage.type("holdfast plan stop repair")
 
 
-@STATES.row(Code.PLAN_DELAYED, task_fails=True, slow=True)
+@STATES.row(ConditionCode.PLAN_DELAYED, task_fails=True, slow=True)
 def the_last_step_of_an_instance_fails(stage):
     leaves = {"allow-decommission": True}
     stage.install(**with_job("decommission", "needs PEER", **leaves))
@@ -326,14 +326,14 @@ def the_last_step_of_an_instance_fails(stage):
     stage.wait(180.0)
 
 
-@STATES.row(Code.RECOVERY_PAUSED)
+@STATES.row(ConditionCode.RECOVERY_PAUSED)
 def recovery_is_left_paused(stage):
     stage.install()
     stage.type("holdfast plan pause recovery")
     return OWN_COMMAND
 
 
-@STATES.row(Code.RUNTIME_MISSING)
+@STATES.row(ConditionCode.RUNTIME_MISSING)
 def a_start_names_a_runtime_that_the_scheduler_lacks(stage):
     stage.install()
     running = stage.scheduler.view.pods["db-0"].tasks[0].id
@@ -347,7 +347,7 @@ def a_start_names_a_runtime_that_the_scheduler_lacks(stage):
     return mend
 
 
-@STATES.row(Code.SECRET_MISSING)
+@STATES.row(ConditionCode.SECRET_MISSING)
 def the_file_of_a_secret_is_deleted(stage):
     file = stage.folder / "password"
     file.write_text("the password")
@@ -366,7 +366,7 @@ def _days_before_the_authority_ends(stage, days):
     stage.ahead = stage.authority.signer.ends - days * DAY - START
 
 
-@STATES.row(Code.CERTIFICATE_EXPIRING, slow=True)
+@STATES.row(ConditionCode.CERTIFICATE_EXPIRING, slow=True)
 def a_task_has_run_for_as_long_as_its_certificate_lasts(stage):
     _days_before_the_authority_ends(stage, 3600)
     stage.install(**ENCRYPTED)
@@ -375,7 +375,7 @@ def a_task_has_run_for_as_long_as_its_certificate_lasts(stage):
     return OWN_COMMAND
 
 
-@STATES.row(Code.AUTHORITY_EXPIRING, slow=True)
+@STATES.row(ConditionCode.AUTHORITY_EXPIRING, slow=True)
 def the_authority_is_ten_years_old(stage):
     _days_before_the_authority_ends(stage, 100)
     stage.install(**ENCRYPTED)
@@ -383,7 +383,7 @@ def the_authority_is_ten_years_old(stage):
     stage.restart()
 
 
-@STATES.row(Code.API_CERTIFICATE_EXPIRING, slow=True)
+@STATES.row(ConditionCode.API_CERTIFICATE_EXPIRING, slow=True)
 def the_certificate_of_the_api_ends_soon(stage):
     _days_before_the_authority_ends(stage, 20)
     stage.install()

@@ -8,7 +8,7 @@ from holdfast.agent.ceph.rules.claim import image_name
 from holdfast.agent.ceph.rules.faults import Fault, StorageError
 from holdfast.agent.ceph.rules.fence import change_claim
 from holdfast.agent.ceph.rules.state import ImageState
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from tests.simulation.bad_states.stage import NAME, definition
 from tests.simulation.bad_states.state import OWN_COMMAND, Table
 from tests.simulation.parts.replicated import others
@@ -34,7 +34,7 @@ def install(stage, pod=None, **of_volume):
 
 
 def volume_of(stage, name="db-0"):
-    return stage.scheduler.view.pods[name].replicated[0]
+    return stage.scheduler.view.pods[name].replicated_volume_ids[0]
 
 
 def _troubled(stage, trouble):
@@ -53,51 +53,51 @@ def _refuse(*_arguments):
     raise StorageError(Fault.REFUSED, "permission denied")
 
 
-@STATES.row(Code.STORAGE_UNREACHABLE)
+@STATES.row(ConditionCode.STORAGE_UNREACHABLE)
 def the_monitors_are_away(stage):
     install(stage)
     return _troubled(stage, Trouble.AWAY)
 
 
-@STATES.row(Code.STORAGE_REFUSES)
+@STATES.row(ConditionCode.STORAGE_REFUSES)
 def the_key_of_the_scheduler_is_deleted(stage):
     install(stage)
     return _exchanged(stage, Pool, "state", _refuse)
 
 
-@STATES.row(Code.STORAGE_INACTIVE)
+@STATES.row(ConditionCode.STORAGE_INACTIVE)
 def placement_groups_hang(stage):
     install(stage)
     return _troubled(stage, Trouble.HANGS)
 
 
-@STATES.row(Code.STORAGE_UNCHECKED)
+@STATES.row(ConditionCode.STORAGE_UNCHECKED)
 def the_answer_of_the_storage_is_lost(stage):
     install(stage)
     stage.world.storage.requests.mishaps[False].append((Mishap.LOST, 0.0))
     return partial(stage.wait, 30.0)
 
 
-@STATES.row(Code.STORAGE_UNSAFE)
+@STATES.row(ConditionCode.STORAGE_UNSAFE)
 def somebody_lowers_min_size(stage):
     install(stage)
     return _troubled(stage, Trouble.UNFIT)
 
 
-@STATES.row(Code.STORAGE_DEGRADED)
+@STATES.row(ConditionCode.STORAGE_DEGRADED)
 def the_storage_loses_a_disk(stage):
     install(stage)
     return _troubled(stage, Trouble.DEGRADED)
 
 
-@STATES.row(Code.STORAGE_FILLING)
+@STATES.row(ConditionCode.STORAGE_FILLING)
 def other_services_fill_the_pool(stage):
     install(stage)
     state = Pool.state
     return _exchanged(stage, Pool, "state", lambda pool: replace(state(pool), used=0.85))
 
 
-@STATES.row(Code.STORAGE_FULL)
+@STATES.row(ConditionCode.STORAGE_FULL)
 def the_pool_is_full(stage):
     install(stage)
     return _troubled(stage, Trouble.FULL)
@@ -108,7 +108,7 @@ def _deleted(stage, folder):
     return partial(folder.__setitem__, name, folder.pop(name))
 
 
-@STATES.row(Code.VOLUME_MISSING)
+@STATES.row(ConditionCode.VOLUME_MISSING)
 def an_image_is_deleted(stage):
     install(stage)
     stage.type(f"holdfast maintenance start {stage.agent().hostname} --force")
@@ -122,7 +122,7 @@ def an_image_is_deleted(stage):
     return mend
 
 
-@STATES.row(Code.VOLUME_HANGS)
+@STATES.row(ConditionCode.VOLUME_HANGS)
 def the_writes_of_one_client_hang(stage):
     install(stage)
     send, id_ = stage.world.master.message, volume_of(stage)
@@ -138,7 +138,7 @@ def the_writes_of_one_client_hang(stage):
     return OWN_COMMAND
 
 
-@STATES.row(Code.VOLUME_DAMAGED, task_fails=True)
+@STATES.row(ConditionCode.VOLUME_DAMAGED, task_fails=True)
 def a_file_system_cannot_be_mounted(stage):
     install(stage)
     id_ = volume_of(stage)
@@ -147,17 +147,17 @@ def a_file_system_cannot_be_mounted(stage):
     def has_worked_since_the_snapshot():
         view = stage.scheduler.view
         taken = view.replicas.image_of(view.replicas.volumes[id_]).snapshots
-        return taken and view.evidence.volumes[id_].heard > taken[0].at
+        return taken and view.evidence.volumes[id_].reported_at > taken[0].at
 
     stage.until(has_worked_since_the_snapshot)
     stage.world.storage.cluster.images[image_name(NAME, id_)].content.formatted = False
     stage.type("holdfast pod restart db-0")
-    stage.until(lambda: Code.INSTANCE_CRASHING in stage.codes())
+    stage.until(lambda: ConditionCode.INSTANCE_CRASHING in stage.codes())
     for _ in range(60):  # also during each further try
         stage.wait(1.0)
         found = {each.code: each for each in stage.conditions()}
         assert f"`holdfast volumes restore {id_}@good`" in str(
-            found[Code.VOLUME_DAMAGED].remedies[1]
+            found[ConditionCode.VOLUME_DAMAGED].remedies[1]
         )
         assert not any("holdfast logs" in each.command for each in found.values())
 
@@ -169,20 +169,20 @@ def a_file_system_cannot_be_mounted(stage):
     return mend
 
 
-@STATES.row(Code.VOLUME_UNSAFE)
+@STATES.row(ConditionCode.VOLUME_UNSAFE)
 def an_image_gets_an_exclusive_lock(stage):
     install(stage)
     flawed = partial(ImageState, flaw="it has the feature exclusive-lock")
     return _exchanged(stage, simulated, "ImageState", flawed)
 
 
-@STATES.row(Code.CLAIM_DAMAGED)
+@STATES.row(ConditionCode.CLAIM_DAMAGED)
 def a_claim_is_deleted(stage):
     install(stage)
     return _deleted(stage, stage.world.storage.cluster.claims)
 
 
-@STATES.row(Code.CLAIM_MISMATCH)
+@STATES.row(ConditionCode.CLAIM_MISMATCH)
 def an_old_claim_is_put_back(stage):
     install(stage)
     image, pool = image_name(NAME, volume_of(stage)), Pool(stage.world.storage.cluster)
@@ -190,14 +190,14 @@ def an_old_claim_is_put_back(stage):
     return OWN_COMMAND
 
 
-@STATES.row(Code.VOLUME_FOREIGN)
+@STATES.row(ConditionCode.VOLUME_FOREIGN)
 def another_installation_has_a_volume_for_the_instance(stage):
     begin(stage)
     others.make_volume(stage.world.storage.cluster, "theirs", NAME, "db-0")
     return partial(stage.type, "holdfast volumes restore theirs")
 
 
-@STATES.row(Code.VOLUME_CHANGE_FAILS)
+@STATES.row(ConditionCode.VOLUME_CHANGE_FAILS)
 def the_storage_does_not_grow_an_image(stage):
     install(stage)
     _exchanged(stage, Pool, "grow", _refuse)
@@ -205,7 +205,7 @@ def the_storage_does_not_grow_an_image(stage):
     return partial(stage.type, "holdfast volumes grow db-0 1000")
 
 
-@STATES.row(Code.VOLUME_MISSING)
+@STATES.row(ConditionCode.VOLUME_MISSING)
 def another_image_gets_the_name_of_a_volume(stage):
     install(stage)
     stage.type(f"holdfast maintenance start {stage.agent().hostname} --force")
@@ -213,7 +213,7 @@ def another_image_gets_the_name_of_a_volume(stage):
     others.import_older(stage.world.storage.cluster, image_name(NAME, volume_of(stage)))
 
 
-@STATES.row(Code.VOLUME_NOT_GROWN, slow=True)
+@STATES.row(ConditionCode.VOLUME_NOT_GROWN, slow=True)
 def a_file_system_keeps_its_size(stage):
     install(stage)
     send = stage.world.master.message
@@ -229,7 +229,7 @@ def a_file_system_keeps_its_size(stage):
     return mend
 
 
-@STATES.row(Code.SNAPSHOT_LATE)
+@STATES.row(ConditionCode.SNAPSHOT_LATE)
 def scheduled_snapshots_are_refused(stage):
     install(stage, snapshots={"schedule": "*/5 * * * *", "keep": 2})
     mend = _exchanged(stage, Pool, "take_snapshot", _refuse)
@@ -237,7 +237,7 @@ def scheduled_snapshots_are_refused(stage):
     return mend
 
 
-@STATES.row(Code.NEAR_COPY_MISSING)
+@STATES.row(ConditionCode.NEAR_COPY_MISSING)
 def the_zone_of_an_instance_loses_its_copy(stage):
     install(stage, **{"near-replica": "require"})
     stage.world.storage.cluster.lost_zones[stage.agent().zone] = inf

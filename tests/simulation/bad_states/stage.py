@@ -19,7 +19,7 @@ import yaml
 from holdfast.api.routes import hosts
 from holdfast.api.routes.hosts import CATCH_UP_SECONDS
 from holdfast.core import events as ev
-from holdfast.core.conditions.summary import conditions
+from holdfast.core.conditions.summary import all_conditions
 from holdfast.core.settings import CoreSettings
 from holdfast.daemon.vitals import Monitor
 from holdfast.discovery import announcer
@@ -125,8 +125,8 @@ class _Process(Scheduler):
         return replace(super()._config(), allowed_commands=self._stage.allowed)
 
     def _core_options(self, stored):
-        conduct = CoreSettings(repositories=self._stage.repositories)
-        return super()._core_options(stored) | {"conduct": conduct}
+        core_settings = CoreSettings(repositories=self._stage.repositories)
+        return super()._core_options(stored) | {"core_settings": core_settings}
 
     def _time(self):
         return START + self._clock.now + self._stage.ahead
@@ -267,7 +267,7 @@ class Stage:
         return self.world.newest
 
     def conditions(self):
-        return conditions(self.scheduler.view, self.scheduler.monitor.vitals())
+        return all_conditions(self.scheduler.view, self.scheduler.monitor.vitals())
 
     def codes(self):
         return {each.code: each.severity for each in reversed(self.conditions())}
@@ -331,7 +331,7 @@ class Source:
     def post(self, event):
         clock, since = self.stage.world.clock, self.vitals().now
         self.stage.scheduler.post(event)
-        clock.run_until(clock.now + CATCH_UP_SECONDS, lambda: self.view.heard_until >= since)
+        clock.run_until(clock.now + CATCH_UP_SECONDS, lambda: self.view.confirmed_until >= since)
 
     def command(self, command):
         return self.order(lambda id_: replace(command, id=id_))

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 
 
 @dataclass(frozen=True)
@@ -14,7 +14,7 @@ class State:
     `health` is the status of /v1/health if it is 500 or more, as in 0.4.0.
     """
 
-    code: Code
+    code: ConditionCode
     make: Callable
     task_fails: bool = False
     health: int | None = None

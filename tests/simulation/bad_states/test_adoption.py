@@ -7,9 +7,9 @@ from fastapi import HTTPException
 
 from holdfast.api.routes.exec import _running
 from holdfast.core.adoption.runner import SURVEY_SECONDS
-from holdfast.core.adoption.status import in_adoption
-from holdfast.core.conditions.codes import Code
-from holdfast.core.plans.derive_backup import _open_step
+from holdfast.core.adoption.status import preview_during_adoption
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.plans.derive_backup import _state_of_open_step
 from holdfast.discovery.names import names_of
 from holdfast.service.update_preview import preview_update
 from tests.simulation.parts.adoption.old_schedulers import Marathon, Refused
@@ -34,9 +34,11 @@ def test_no_command_takes_it_for_one_of_holdfast(stage, operator):
     with pytest.raises(HTTPException, match=f"db-1 {whose}"):
         _running(view, "db-1", None)
     situation, due = SimpleNamespace(pods=view.pods, results={}), SimpleNamespace(code=None)
-    _, text = _open_step(situation, "backup-data", "db-1", "backup-data", due)
+    _, text = _state_of_open_step(situation, "backup-data", "db-1", "backup-data", due)
     assert text == "it has its turn when db-1 is adopted"
-    previews = in_adoption(preview_update({"db-0": view.service.pod("db")}, view.service), view)
+    previews = preview_during_adoption(
+        preview_update({"db-0": view.service.pod("db")}, view.service), view
+    )
     assert [(each.action, each.reason) for each in previews] == [
         ("nothing", reason) for reason in ("", f"it {whose}", f"it {whose}")
     ]
@@ -54,8 +56,8 @@ def test_a_lost_agent_is_named_and_its_remedy_works(stage, operator):
     pause_after_the_first(stage)
     agent = stage.agent("db-1")
     agent.cut_off()
-    stage.until(lambda: Code.INSTANCE_DOWN in stage.codes())
-    (text,) = (each.text for each in stage.conditions() if each.code is Code.INSTANCE_DOWN)
+    stage.until(lambda: ConditionCode.INSTANCE_DOWN in stage.codes())
+    (text,) = (each.text for each in stage.conditions() if each.code is ConditionCode.INSTANCE_DOWN)
     assert f"its agent {agent.hostname} cannot be reached" in text
     assert "scale" not in text
     stage.wait(90.0)  # until the master knows, too
@@ -82,7 +84,9 @@ def test_no_data_is_promised_that_marathon_has_destroyed(stage):
     told = {each.subject.name: each for each in stage.conditions() if "db-1" in each.instances}
     assert "its agent does not have volume" in told["db-1"].text
     assert {
-        each.data for each in told.values() if each.code in (Code.ADOPTING, Code.INSTANCE_DOWN)
+        each.data
+        for each in told.values()
+        if each.code in (ConditionCode.ADOPTING, ConditionCode.INSTANCE_DOWN)
     } == {"The data of db-1, db-2 is unreachable or lost."}
 
 
@@ -90,7 +94,7 @@ def test_the_next_instance_says_that_the_first_has_failed(stage, operator):
     pause_after_the_first(stage)
     stage.agent().end_task(stage.task(), "TASK_FAILED")
     stage.world.adoption.start()
-    stage.until(lambda: "It has failed" in stage.scheduler.view.adoption_waits, 10.0)
+    stage.until(lambda: "It has failed" in stage.scheduler.view.adoption_wait_reason, 10.0)
     assert "`holdfast explain db-0`" in operator.run("holdfast adopt status").output
 
 
@@ -105,5 +109,5 @@ def test_a_refusal_is_told_once_it_lasts(stage):
     clock = stage.world.clock
     stage.patch.setattr(stage.world.adoption, "act", refuse)
     stage.world.adoption.start()
-    clock.run_until(clock.now + 60.0, lambda: "locks" in stage.scheduler.view.adoption_waits)
+    clock.run_until(clock.now + 60.0, lambda: "locks" in stage.scheduler.view.adoption_wait_reason)
     assert SURVEY_SECONDS <= clock.now - refused[0] < 20.0

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.core.conditions.codes import INFO, WARNING, Code
+from holdfast.core.conditions.codes import INFO, WARNING, ConditionCode
 from holdfast.notify.message import Status
 from tests import chromium
 from tests.simulation.bad_states import (
@@ -26,7 +26,7 @@ TABLES = (
 )
 STATES = [state for table in TABLES for state in table.STATES]
 
-WITH_OWN_TEST = {Code.SCHEDULER_STALLED: "test_a_scheduler_that_hangs_is_named_by_status"}
+WITH_OWN_TEST = {ConditionCode.SCHEDULER_STALLED: "test_a_scheduler_that_hangs_is_named_by_status"}
 
 
 def reached(stage, code):
@@ -51,7 +51,7 @@ def test_a_bad_state_is_named_by_status_and_notified_until_it_is_mended(state, o
         mend = state.make(stage)
         condition = reached(stage, state.code)
         assert any("TASK_FAILED" in line for line in stage.world.trace) == state.task_fails
-        if state.code is not Code.INTERNAL_ERROR:
+        if state.code is not ConditionCode.INTERNAL_ERROR:
             assert not unsound(condition, stage.scheduler.monitor.clock())
         operator.sees(condition, state.health)
         stage.until(lambda: notified(stage, state.code))
@@ -93,7 +93,7 @@ def test_a_scheduler_that_hangs_is_named_by_status(operator, tmp_path):
     with operator.stage(tmp_path) as stage:
         stage.install()
         stage.scheduler._busy = True
-        operator.sees(reached(stage, Code.SCHEDULER_STALLED))
+        operator.sees(reached(stage, ConditionCode.SCHEDULER_STALLED))
         stage.scheduler._busy = False
         stage.until(lambda: not stage.codes())
 
@@ -101,7 +101,7 @@ def test_a_scheduler_that_hangs_is_named_by_status(operator, tmp_path):
 def test_each_code_that_needs_somebody_has_a_row_or_a_test():
     assert all(name in globals() for name in WITH_OWN_TEST.values())
     shown = {state.code for state in STATES} | WITH_OWN_TEST.keys()
-    assert {code for code in Code if code.severity >= WARNING} - shown == set()
+    assert {code for code in ConditionCode if code.severity >= WARNING} - shown == set()
     assert sum(not state.task_fails for state in STATES) >= 25
 
 

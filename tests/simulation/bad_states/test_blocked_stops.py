@@ -2,14 +2,14 @@
 
 import pytest
 
-from holdfast.core.conditions.codes import INFO, WARNING, Code
+from holdfast.core.conditions.codes import INFO, WARNING, ConditionCode
 from tests.simulation.bad_states.of_instances import DISRUPTION_CHECK, deactivate, refusing
 
 WHY = "does not allow stopping it: a queue would lose its majority"
 
 
 def blocked(stage):
-    return [each for each in stage.conditions() if each.code is Code.STOP_BLOCKED]
+    return [each for each in stage.conditions() if each.code is ConditionCode.STOP_BLOCKED]
 
 
 def test_a_refused_maintenance_is_told_by_all_commands_until_the_service_agrees(operator, tmp_path):
@@ -26,7 +26,7 @@ def test_a_refused_maintenance_is_told_by_all_commands_until_the_service_agrees(
         checked = operator.run(f"holdfast maintenance check {host}")
         assert (checked.exit_code, WHY in checked.output) == (1, True)
         agree()
-        stage.until(lambda: stage.codes() == {Code.INSTANCE_STOPPED: INFO})
+        stage.until(lambda: stage.codes() == {ConditionCode.INSTANCE_STOPPED: INFO})
         assert "all stopped" in operator.run("holdfast maintenance show").output
 
 
@@ -41,7 +41,7 @@ def test_a_second_machine_waits_for_the_first_and_needs_somebody_after_an_hour(o
         assert (waits.instance, waits.severity) == ("db-1", INFO)
         assert "max-unavailable" in waits.text
         stage.wait(700.0)
-        assert stage.codes()[Code.STOP_BLOCKED] is WARNING
+        assert stage.codes()[ConditionCode.STOP_BLOCKED] is WARNING
 
 
 @pytest.mark.slow

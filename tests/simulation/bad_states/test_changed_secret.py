@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 
 DIFFERS = "db-0 started with another value of secret password than the running tasks of db-1, db-2"
 
@@ -20,8 +20,10 @@ def crashing(stage):
     if not stage.world.worn:
         stage.world.worn["db-0", "db-0-server"] = ""
         stage.agent().end_task(stage.task(), "TASK_FAILED")
-    stage.until(lambda: Code.INSTANCE_CRASHING in stage.codes())
-    return next(each.text for each in stage.conditions() if each.code is Code.INSTANCE_CRASHING)
+    stage.until(lambda: ConditionCode.INSTANCE_CRASHING in stage.codes())
+    return next(
+        each.text for each in stage.conditions() if each.code is ConditionCode.INSTANCE_CRASHING
+    )
 
 
 def test_the_condition_names_the_secret_and_the_way_back(stage, secret):

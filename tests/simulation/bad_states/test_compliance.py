@@ -12,9 +12,9 @@ def is_of_former_volumes(stage):
 
 
 def back_up(stage):
-    before = stage.scheduler.view.backups["backup-data"].made
+    before = stage.scheduler.view.backup_records["backup-data"].made
     stage.type("holdfast backup now data")
-    stage.until(lambda: stage.scheduler.view.backups["backup-data"].made != before)
+    stage.until(lambda: stage.scheduler.view.backup_records["backup-data"].made != before)
 
 
 def test_a_backup_is_no_evidence_after_a_replacement_even_if_the_former_volume_is_destroyed(stage):
@@ -31,7 +31,7 @@ def test_a_backup_is_no_evidence_after_a_replacement_even_if_the_former_volume_i
         stage.type(f"holdfast volumes destroy {volume}", volume)
     stage.until(lambda: not stage.scheduler.view.retired)
     assert is_of_former_volumes(stage)
-    record = stage.scheduler.view.backups["backup-data"]
+    record = stage.scheduler.view.backup_records["backup-data"]
     assert backup_from_json(backup_to_json(record)) == record
     back_up(stage)
     assert not is_of_former_volumes(stage)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core.conditions.codes import CRITICAL, ERROR, Code
+from holdfast.core.conditions.codes import CRITICAL, ERROR, ConditionCode
 from tests.simulation.bad_states.stage import definition
 from tests.simulation.machine import CRASHES_AFTER
 
@@ -14,15 +14,15 @@ def test_the_loop_of_a_first_installation_without_a_readiness_check(
 ):
     pod = {"count": 1, "min-ready-secs": min_ready_secs}
     stage.begin(definition(pod, {"env": {CRASHES_AFTER: "3"}}))
-    stage.until(lambda: Code.INSTANCE_CRASHING in stage.codes())
+    stage.until(lambda: ConditionCode.INSTANCE_CRASHING in stage.codes())
     clock, asked = stage.world.clock, {}
 
     def look():
-        assert stage.codes().get(Code.INSTANCE_CRASHING) in (ERROR, CRITICAL)
+        assert stage.codes().get(ConditionCode.INSTANCE_CRASHING) in (ERROR, CRITICAL)
         task = stage.scheduler.view.pods["db-0"].task("server")
-        if (task.state, task.failures) not in asked:
+        if (task.state, task.failure_count) not in asked:
             lines = ("holdfast explain", "holdfast explain db-0")
-            asked[task.state, task.failures] = [operator.run(line).output for line in lines]
+            asked[task.state, task.failure_count] = [operator.run(line).output for line in lines]
 
     clock.after_step = look
     stage.wait(90.0)

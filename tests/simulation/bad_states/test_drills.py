@@ -1,6 +1,6 @@
 """A drill under way is shown, and needs nobody."""
 
-from holdfast.core.conditions.codes import INFO, Code
+from holdfast.core.conditions.codes import INFO, ConditionCode
 from tests.simulation.bad_states.of_drills import PROBED
 
 
@@ -9,7 +9,7 @@ def test_a_drill_under_way_is_named_by_status_and_wakes_nobody(stage, operator):
     stage.world.master.tell_executor = lambda message: None
     stage.type("holdfast drill run watch --really --detach")
     stage.wait(30.0)
-    assert stage.codes() == {Code.DRILL_RUNNING: INFO}
+    assert stage.codes() == {ConditionCode.DRILL_RUNNING: INFO}
     assert "the drill watch is under way" in " ".join(
         operator.run("holdfast status").output.split()
     )

@@ -37,7 +37,7 @@ def test_a_watch_waits_for_the_run_and_does_not_advise_to_start_it(stage, operat
     update(stage, keys(2, **server))
     result = operator.run("holdfast plan show job --watch --timeout 300")
     assert result.exit_code == 0, result.output
-    assert (record(stage).run.number, record(stage).open) == (2, None)
+    assert (record(stage).run.number, record(stage).open_run) == (2, None)
     assert "not running" not in result.output
     assert "job PENDING, 0 of 1 steps complete" in result.output
     assert "job is due and will start" in result.output
@@ -53,7 +53,7 @@ def test_a_watch_does_not_end_while_a_suspended_plan_is_due(stage, operator, fil
     assert result.exit_code != 0
     assert "due, but suspended. To let it run: holdfast plan resume job" in result.output
     operator.type("holdfast plan resume job --watch --timeout 300")
-    assert (record(stage).run.number, record(stage).open) == (2, None)
+    assert (record(stage).run.number, record(stage).open_run) == (2, None)
 
 
 def preview(operator, path):
@@ -79,7 +79,7 @@ def preview(operator, path):
 def test_the_preview_names_the_plan_only_if_it_runs(stage, operator, file, before, after, runs):
     def last_run():
         stage.wait(90.0)
-        known = stage.scheduler.view.triggers.get("job")
+        known = stage.scheduler.view.trigger_records.get("job")
         return known and known.run
 
     stage.install(**keys())

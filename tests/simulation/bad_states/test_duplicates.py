@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from tests.simulation.bad_states.stage import definition
 from tests.simulation.parts.clones.faults import make_clone
 from tests.simulation.parts.clones.part import Clones
@@ -17,7 +17,7 @@ WITH_POLICY = {
 
 def install(stage, **keys):
     stage.begin(definition(**keys), 5, Clones())
-    stage.until(lambda: stage.scheduler.view.deployed and not stage.codes())
+    stage.until(lambda: stage.scheduler.view.deployed_config_id and not stage.codes())
 
 
 def duplicate(stage):
@@ -29,7 +29,7 @@ def duplicate(stage):
 def lose_agent(stage):
     agent = stage.agent()
     agent.power_off()
-    stage.until(lambda: Code.AGENT_UNREACHABLE in stage.codes())
+    stage.until(lambda: ConditionCode.AGENT_UNREACHABLE in stage.codes())
     return agent
 
 
@@ -94,7 +94,7 @@ def test_nothing_replaces_an_instance_with_a_duplicate(stage, operator, is_marke
     stage.wait(300.0)
     stage.restart()
     stage.wait(300.0)
-    (asked,) = (each for each in stage.conditions() if each.code is Code.DECISION_NEEDED)
+    (asked,) = (each for each in stage.conditions() if each.code is ConditionCode.DECISION_NEEDED)
     assert "no automatic replacement while another host offers its volumes" in asked.text
     assert ("marked gone" in asked.text) == is_marked_gone
     restores(stage, operator, id_, volume)
@@ -129,9 +129,9 @@ def test_question_and_answer_say_that_older_data_is_refused(stage, operator):
     id_ = clone(stage)
     stage.wait(300.0)
     stage.agent().power_off()
-    stage.until(lambda: Code.AGENT_UNREACHABLE in stage.codes())
+    stage.until(lambda: ConditionCode.AGENT_UNREACHABLE in stage.codes())
     question = run(operator, f"volumes restore {id_} --dry-run")
     assert "the data is older, db-0 does not start (volume-mismatch)" in question
     answer = run(operator, f"volumes restore {id_} --confirm {id_}")
     assert "unless a stamp shows that this data is older" in answer
-    stage.until(lambda: Code.VOLUME_MISMATCH in stage.codes())
+    stage.until(lambda: ConditionCode.VOLUME_MISMATCH in stage.codes())

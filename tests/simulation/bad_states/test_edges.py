@@ -18,14 +18,14 @@ from holdfast.core.conditions import (
     scheduler,
     summary,
 )
-from holdfast.core.conditions.backups import UNCHECKED_SECONDS
+from holdfast.core.conditions.backups import REPOSITORY_UNCHECKED_SECONDS
 from holdfast.core.conditions.certificates import DAY
-from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code
+from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, ConditionCode
 from holdfast.core.conditions.plans import STUCK_SECONDS
-from holdfast.core.conditions.summary import Verdict, conditions, verdict
+from holdfast.core.conditions.summary import ServiceHealth, all_conditions, service_health
 from holdfast.core.conditions.vitals import (
-    UNKNOWN,
-    Failing,
+    NO_VITALS,
+    BackgroundFailure,
     FailingLogin,
     RecordsCopy,
     TooFewStandbys,
@@ -46,50 +46,68 @@ def healthy(operator, tmp_path_factory):
         return stage.scheduler.view
 
 
-def one(view, code, vitals=UNKNOWN):
-    return next((each for each in conditions(view, vitals) if each.code is code), None)
+def one(view, code, vitals=NO_VITALS):
+    return next((each for each in all_conditions(view, vitals) if each.code is code), None)
 
 
-def around(view, code, moment, vitals=UNKNOWN):
+def around(view, code, moment, vitals=NO_VITALS):
     """Return the severity of the code just before the moment, and just after it."""
-    found = (one(replace(view, at=moment + step), code, vitals) for step in (-0.01, 0.01))
+    found = (one(replace(view, taken_at=moment + step), code, vitals) for step in (-0.01, 0.01))
     return tuple(each and each.severity for each in found)
 
 
 def test_a_master_that_owes_an_answer_for_long_counts_as_disconnected(healthy):
-    assert conditions(healthy, Vitals(master_silence=scheduler.SILENCE_SECONDS - 1)) == []
-    assert one(healthy, Code.MESOS_DISCONNECTED, Vitals(master_silence=scheduler.SILENCE_SECONDS))
+    assert (
+        all_conditions(healthy, Vitals(master_silence=scheduler.MASTER_SILENCE_SECONDS - 1)) == []
+    )
+    assert one(
+        healthy,
+        ConditionCode.MESOS_DISCONNECTED,
+        Vitals(master_silence=scheduler.MASTER_SILENCE_SECONDS),
+    )
 
 
 def test_the_verdict_is_that_of_the_worst_condition(healthy):
-    assert conditions(healthy) == []
-    some = one(replace(healthy, connected=False), Code.MESOS_DISCONNECTED)
+    assert all_conditions(healthy) == []
+    some = one(replace(healthy, connected=False), ConditionCode.MESOS_DISCONNECTED)
     found = [replace(some, severity=each) for each in (INFO, WARNING, ERROR, CRITICAL)]
-    assert [verdict(found[:number]) for number in range(5)] == list(Verdict)[:5]
+    assert [service_health(found[:number]) for number in range(5)] == list(ServiceHealth)[:5]
 
 
 @pytest.mark.parametrize(
     ("code", "seconds", "vitals", "before", "after"),
     [
-        (Code.SCHEDULER_STALLED, 30, lambda t: {}, None, ERROR),
-        (Code.NOTIFICATIONS_FAIL, 120, lambda t: {"routes": {"r": Failing(t, "x")}}, None, WARNING),
+        (ConditionCode.SCHEDULER_STALLED, 30, lambda t: {}, None, ERROR),
         (
-            Code.STANDBY_MISSING,
+            ConditionCode.NOTIFICATIONS_FAIL,
+            120,
+            lambda t: {"failing_routes": {"r": BackgroundFailure(t, "x")}},
+            None,
+            WARNING,
+        ),
+        (
+            ConditionCode.STANDBY_MISSING,
             120,
             lambda t: {"standbys": TooFewStandbys(t, 1, ())},
             None,
             WARNING,
         ),
-        (Code.RECORDS_NOT_COPIED, 3600, lambda t: {"records_copy": RecordsCopy(t)}, None, WARNING),
         (
-            Code.API_CERTIFICATE_EXPIRING,
+            ConditionCode.RECORDS_NOT_COPIED,
+            3600,
+            lambda t: {"records_copy": RecordsCopy(t)},
+            None,
+            WARNING,
+        ),
+        (
+            ConditionCode.API_CERTIFICATE_EXPIRING,
             -30 * DAY,
             lambda t: {"api_certificate_ends": t},
             None,
             WARNING,
         ),
         (
-            Code.API_CERTIFICATE_EXPIRING,
+            ConditionCode.API_CERTIFICATE_EXPIRING,
             -3 * DAY,
             lambda t: {"api_certificate_ends": t},
             WARNING,
@@ -98,54 +116,71 @@ def test_the_verdict_is_that_of_the_worst_condition(healthy):
     ],
 )
 def test_thresholds_of_the_scheduler(healthy, code, seconds, vitals, before, after):
-    nows = [healthy.at + seconds + step for step in (-0.01, 0.01)]
-    found = [one(healthy, code, Vitals(now, **vitals(healthy.at))) for now in nows]
+    nows = [healthy.taken_at + seconds + step for step in (-0.01, 0.01)]
+    found = [one(healthy, code, Vitals(now, **vitals(healthy.taken_at))) for now in nows]
     assert [each and each.severity for each in found] == [before, after]
     assert 0 < found[1].since <= nows[1]
 
 
 def test_a_lost_zookeeper_explains_a_stalled_scheduler(healthy):
-    vitals = Vitals(healthy.at + scheduler.STALLED_SECONDS, store_lost=healthy.at)
-    assert [(e.code, e.since) for e in conditions(healthy, vitals)] == [
-        (Code.ZOOKEEPER_LOST, healthy.at)
+    vitals = Vitals(
+        healthy.taken_at + scheduler.STALLED_SECONDS, zookeeper_lost_since=healthy.taken_at
+    )
+    assert [(e.code, e.since) for e in all_conditions(healthy, vitals)] == [
+        (ConditionCode.ZOOKEEPER_LOST, healthy.taken_at)
     ]
 
 
 def test_an_expired_certificate_says_so(healthy):
-    (found,) = certificates.of_api_certificate(healthy.at - DAY, 1.0, healthy.at)
-    assert (found.severity, found.since) == (ERROR, healthy.at - 31 * DAY)
+    (found,) = certificates.of_api_certificate(healthy.taken_at - DAY, 1.0, healthy.taken_at)
+    assert (found.severity, found.since) == (ERROR, healthy.taken_at - 31 * DAY)
     assert "expired" in found.text
 
 
 def test_the_first_election_gets_half_a_minute_from_the_start_of_the_last_instance(healthy):
     last = healthy.pods["db-1"]
-    last = replace(last, tasks=tuple(replace(task, since=healthy.at) for task in last.tasks))
-    role = replace(healthy.roles["primary"], leader=None, elected=None, since=healthy.begun)
-    view = replace(healthy, roles={"primary": role}, pods={**healthy.pods, "db-1": last})
-    moment = healthy.at + endpoints.PATIENCE_SECONDS
-    assert around(view, Code.LEADER_MISSING, moment) == (INFO, ERROR)
+    last = replace(last, tasks=tuple(replace(task, since=healthy.taken_at) for task in last.tasks))
+    role = replace(
+        healthy.endpoint_roles["primary"], leader=None, elected=None, since=healthy.core_started_at
+    )
+    view = replace(healthy, endpoint_roles={"primary": role}, pods={**healthy.pods, "db-1": last})
+    moment = healthy.taken_at + endpoints.PATIENCE_SECONDS
+    assert around(view, ConditionCode.LEADER_MISSING, moment) == (INFO, ERROR)
 
 
 def test_endpoints_get_half_a_minute(healthy):
-    at, role = healthy.at, healthy.roles["primary"]
+    at, role = healthy.taken_at, healthy.endpoint_roles["primary"]
     moment = at + endpoints.PATIENCE_SECONDS
 
     def with_role(**changes):
-        return replace(healthy, roles={"primary": replace(role, **changes)})
+        return replace(healthy, endpoint_roles={"primary": replace(role, **changes)})
 
-    assert around(with_role(leader=None, since=at), Code.LEADER_MISSING, moment) == (INFO, ERROR)
-    assert around(with_role(silent={"db-1": at}), Code.ROLE_UNANSWERED, moment) == (None, WARNING)
-    unasked = replace(healthy, roles={}, begun=at)
-    assert around(unasked, Code.LEADER_UNKNOWN, moment) == (INFO, WARNING)
-    vitals = Vitals(announcements={(NAME, "primary"): Failing(at, "exit code 1")})
-    assert around(healthy, Code.ON_CHANGE_FAILS, moment, vitals) == (None, WARNING)
+    assert around(with_role(leader=None, since=at), ConditionCode.LEADER_MISSING, moment) == (
+        INFO,
+        ERROR,
+    )
+    assert around(with_role(silent={"db-1": at}), ConditionCode.ROLE_UNANSWERED, moment) == (
+        None,
+        WARNING,
+    )
+    unasked = replace(healthy, endpoint_roles={}, core_started_at=at)
+    assert around(unasked, ConditionCode.LEADER_UNKNOWN, moment) == (INFO, WARNING)
+    vitals = Vitals(failing_announcements={(NAME, "primary"): BackgroundFailure(at, "exit code 1")})
+    assert around(healthy, ConditionCode.ON_CHANGE_FAILS, moment, vitals) == (None, WARNING)
 
 
 def test_a_role_may_be_unanswered_during_the_update_that_adds_it(healthy):
     def severity(elected, deployed):
-        role = replace(healthy.roles["primary"], leader=None, elected=elected, since=healthy.at)
-        view = replace(healthy, roles={"primary": role}, deployed=deployed, at=healthy.at + 60)
-        return next(endpoints.of_endpoints(view, UNKNOWN, ())).severity
+        role = replace(
+            healthy.endpoint_roles["primary"], leader=None, elected=elected, since=healthy.taken_at
+        )
+        view = replace(
+            healthy,
+            endpoint_roles={"primary": role},
+            deployed_config_id=deployed,
+            taken_at=healthy.taken_at + 60,
+        )
+        return next(endpoints.of_endpoints(view, NO_VITALS, ())).severity
 
     assert severity(None, "former") is INFO
     assert severity("db-0", "former") is ERROR
@@ -154,11 +189,15 @@ def test_a_role_may_be_unanswered_during_the_update_that_adds_it(healthy):
 
 def test_a_restore_that_begins_with_a_former_leader_is_no_dispute(healthy):
     def severity(last, planned=("db-1",), leader=None, withheld=("db-0",)):
-        role = replace(healthy.roles["primary"], leader=leader, withheld=withheld, elected="db-1")
-        view = replace(healthy, roles={"primary": role}, pods={**healthy.pods, "db-1": last})
-        return next(endpoints.of_endpoints(view, UNKNOWN, planned)).severity
+        role = replace(
+            healthy.endpoint_roles["primary"], leader=leader, withheld=withheld, elected="db-1"
+        )
+        view = replace(
+            healthy, endpoint_roles={"primary": role}, pods={**healthy.pods, "db-1": last}
+        )
+        return next(endpoints.of_endpoints(view, NO_VITALS, planned)).severity
 
-    restored = SimpleNamespace(name="db-1", source=None, home="its agent")
+    restored = SimpleNamespace(name="db-1", restore_source=None, address_before_restore="its agent")
     assert severity(restored) is INFO
     assert severity(healthy.pods["db-1"]) is CRITICAL, "it only restarts"
     assert severity(restored, planned=()) is CRITICAL, "its restore fails"
@@ -168,10 +207,12 @@ def test_a_restore_that_begins_with_a_former_leader_is_no_dispute(healthy):
 
 def test_a_last_leader_that_has_just_become_ready_is_asked_before_a_dispute(healthy):
     def severity(last, starting):
-        role = replace(healthy.roles["primary"], leader=None, withheld=("db-0",), elected="db-1")
+        role = replace(
+            healthy.endpoint_roles["primary"], leader=None, withheld=("db-0",), elected="db-1"
+        )
         roles = {"primary": replace(role, starting=frozenset(starting))}
-        view = replace(healthy, roles=roles, pods={**healthy.pods, "db-1": last})
-        return next(endpoints.of_endpoints(view, UNKNOWN, ())).severity
+        view = replace(healthy, endpoint_roles=roles, pods={**healthy.pods, "db-1": last})
+        return next(endpoints.of_endpoints(view, NO_VITALS, ())).severity
 
     ready = healthy.pods["db-1"]
     unready = replace(ready, tasks=tuple(replace(task, ready=False) for task in ready.tasks))
@@ -185,8 +226,8 @@ def test_a_pause_is_planned_for_a_day(stage):
     stage.type("holdfast pod pause db-0")
     stage.wait(20.0)
     view = stage.scheduler.view
-    moment = one(view, Code.INSTANCE_STOPPED).since + instances.STOPPED_SECONDS
-    assert around(view, Code.INSTANCE_STOPPED, moment) == (INFO, WARNING)
+    moment = one(view, ConditionCode.INSTANCE_STOPPED).since + instances.LONG_STOP_SECONDS
+    assert around(view, ConditionCode.INSTANCE_STOPPED, moment) == (INFO, WARNING)
 
 
 def test_a_restart_may_take_two_minutes_and_the_grace_period(stage):
@@ -194,17 +235,17 @@ def test_a_restart_may_take_two_minutes_and_the_grace_period(stage):
     stage.patch.setattr(stage.agent(), "kill", lambda task_id: None)
     stage.type("holdfast pod restart db-0")
     view = stage.scheduler.view
-    moment = one(view, Code.INSTANCE_RESTARTING).since + STALLED_SECONDS + 50
-    assert around(view, Code.INSTANCE_RESTARTING, moment) == (INFO, None)
-    assert around(view, Code.INSTANCE_DOWN, moment) == (None, ERROR)
+    moment = one(view, ConditionCode.INSTANCE_RESTARTING).since + STALLED_SECONDS + 50
+    assert around(view, ConditionCode.INSTANCE_RESTARTING, moment) == (INFO, None)
+    assert around(view, ConditionCode.INSTANCE_DOWN, moment) == (None, ERROR)
 
 
 def test_an_instance_that_fits_no_agent_is_stalled_after_half_a_minute(stage):
     stage.begin(definition({"count": 1}, {"cpus": 99}))
     stage.wait(20.0)
     view = stage.scheduler.view
-    moment = view.starting["db-0"] + instances.REFUSED_SECONDS
-    assert around(view, Code.INSTANCE_STALLED, moment) == (None, ERROR)
+    moment = view.starting_since["db-0"] + instances.ALL_OFFERS_SEEN_SECONDS
+    assert around(view, ConditionCode.INSTANCE_STALLED, moment) == (None, ERROR)
 
 
 def test_a_crash_loop_is_over_when_the_server_has_run_for_a_while(stage):
@@ -214,58 +255,69 @@ def test_a_crash_loop_is_over_when_the_server_has_run_for_a_while(stage):
         stage.wait(20.0)
     view = stage.scheduler.view
     task = view.pods["db-0"].task("server")
-    assert one(view, Code.INSTANCE_CRASHING).since == task.failed.first
+    assert one(view, ConditionCode.INSTANCE_CRASHING).since == task.last_failure.first
     moment = task.since + crash_loop.LOOP_SECONDS
-    assert around(view, Code.INSTANCE_CRASHING, moment) == (ERROR, None)
+    assert around(view, ConditionCode.INSTANCE_CRASHING, moment) == (ERROR, None)
 
 
 def test_a_server_is_unstable_until_it_has_run_for_a_quarter_of_an_hour(stage):
     of_instances.a_server_crashes_every_few_minutes(stage, pause=250.0)
     view = stage.scheduler.view
-    failed = view.pods["db-0"].task("server").failed
-    assert one(view, Code.INSTANCE_UNSTABLE).since == failed.first
+    failed = view.pods["db-0"].task("server").last_failure
+    assert one(view, ConditionCode.INSTANCE_UNSTABLE).since == failed.first
     moment = failed.at + instances.UNSTABLE_SECONDS
-    assert around(view, Code.INSTANCE_UNSTABLE, moment) == (WARNING, None)
+    assert around(view, ConditionCode.INSTANCE_UNSTABLE, moment) == (WARNING, None)
 
 
 @pytest.mark.parametrize("verb", ["start", "resume"])
 def test_a_plan_is_stuck_after_an_hour(stage, verb):
     stage.install(**of_scheduler.with_job("repair", "run", count=1))
     stage.agent().cut_off()
-    began = stage.scheduler.view.begun
+    began = stage.scheduler.view.core_started_at
     stage.type(f"holdfast plan {verb} repair")
-    view = replace(stage.scheduler.view, starting={})
-    assert around(view, Code.PLAN_STUCK, began + STUCK_SECONDS - 1.0) == (None, None)
-    assert around(view, Code.PLAN_STUCK, view.at + STUCK_SECONDS + 1.0) == (WARNING, WARNING)
+    view = replace(stage.scheduler.view, starting_since={})
+    assert around(view, ConditionCode.PLAN_STUCK, began + STUCK_SECONDS - 1.0) == (None, None)
+    assert around(view, ConditionCode.PLAN_STUCK, view.taken_at + STUCK_SECONDS + 1.0) == (
+        WARNING,
+        WARNING,
+    )
 
 
 def test_a_look_at_the_repository_is_good_for_an_hour(stage):
     stage.install_with_backups(of_data.BY_HAND)
-    view, code = stage.scheduler.view, Code.REPOSITORY_UNCHECKED
-    assert around(view, code, view.repositories_checked + UNCHECKED_SECONDS) == (None, WARNING)
-    never = replace(view, repositories_checked=0.0)
-    assert around(never, code, view.begun + UNCHECKED_SECONDS) == (INFO, WARNING)
+    view, code = stage.scheduler.view, ConditionCode.REPOSITORY_UNCHECKED
+    assert around(view, code, view.repositories_checked_at + REPOSITORY_UNCHECKED_SECONDS) == (
+        None,
+        WARNING,
+    )
+    never = replace(view, repositories_checked_at=0.0)
+    assert around(never, code, view.core_started_at + REPOSITORY_UNCHECKED_SECONDS) == (
+        INFO,
+        WARNING,
+    )
 
 
 def test_declined_maintenance_needs_attention_an_hour_before_its_window(stage):
     of_instances.two_machines_are_to_be_serviced_together(stage)
-    stage.until(lambda: Code.MAINTENANCE_DECLINED in stage.codes())
-    view, code = stage.scheduler.view, Code.MAINTENANCE_DECLINED
-    window = next(each.window for each in view.upkeep.answers.values() if each.refusal)
-    assert around(view, code, window.start - cluster.WINDOW_SECONDS) == (INFO, WARNING)
-    assert one(replace(view, at=window.start + DAY), code) is None
+    stage.until(lambda: ConditionCode.MAINTENANCE_DECLINED in stage.codes())
+    view, code = stage.scheduler.view, ConditionCode.MAINTENANCE_DECLINED
+    window = next(
+        each.window for each in view.maintenance.inverse_offer_answers.values() if each.refusal
+    )
+    assert around(view, code, window.start - cluster.WINDOW_WARNING_SECONDS) == (INFO, WARNING)
+    assert one(replace(view, taken_at=window.start + DAY), code) is None
 
 
 def test_since_survives_a_restart_and_is_never_in_the_future(stage):
     stage.install()
     stage.agent().cut_off()
-    stage.until(lambda: Code.AGENT_UNREACHABLE in stage.codes())
-    before = one(stage.scheduler.view, Code.AGENT_UNREACHABLE).since
+    stage.until(lambda: ConditionCode.AGENT_UNREACHABLE in stage.codes())
+    before = one(stage.scheduler.view, ConditionCode.AGENT_UNREACHABLE).since
     stage.wait(60.0)
     stage.restart()
-    assert one(stage.scheduler.view, Code.AGENT_UNREACHABLE).since == before
-    behind = replace(stage.scheduler.view, at=before - 3600.0)
-    assert {each.since for each in conditions(behind)} == {behind.at}
+    assert one(stage.scheduler.view, ConditionCode.AGENT_UNREACHABLE).since == before
+    behind = replace(stage.scheduler.view, taken_at=before - 3600.0)
+    assert {each.since for each in all_conditions(behind)} == {behind.taken_at}
 
 
 @pytest.mark.parametrize(
@@ -319,39 +371,48 @@ def test_a_bug_in_a_rule_hides_no_other_condition_and_kills_no_scheduler(
 ):
     place = (scheduler, "_of_routes") if rules == "of_scheduler" else (summary, rules)
     monkeypatch.setattr(*place, lambda *given, **more: 1 / 0)
-    view = replace(healthy, clashes={"name": "two share it"}, repositories_checked=None)
+    view = replace(healthy, name_clashes={"name": "two share it"}, repositories_checked_at=None)
     if rules == "of_uninstall":
-        view = replace(view, uninstalling=Uninstalling(at=view.at))
+        view = replace(view, uninstalling=Uninstalling(at=view.taken_at))
     status, body = health(view)
     assert status < 500
-    assert "ZeroDivisionError" in one(view, Code.INTERNAL_ERROR).text
+    assert "ZeroDivisionError" in one(view, ConditionCode.INTERNAL_ERROR).text
     assert ("name-clash" in body["counts"]) == (rules not in ("of_endpoints", "of_uninstall"))
 
 
 def test_what_expires_is_no_older_than_the_scheduler(healthy):
-    vitals = Vitals(healthy.at, api_certificate_ends=healthy.at + DAY, tokens={"ci": healthy.at})
-    for code in (Code.API_CERTIFICATE_EXPIRING, Code.TOKEN_EXPIRING):
-        assert one(healthy, code, vitals).since == healthy.begun
+    vitals = Vitals(
+        healthy.taken_at,
+        api_certificate_ends=healthy.taken_at + DAY,
+        token_expiries={"ci": healthy.taken_at},
+    )
+    for code in (ConditionCode.API_CERTIFICATE_EXPIRING, ConditionCode.TOKEN_EXPIRING):
+        assert one(healthy, code, vitals).since == healthy.core_started_at
 
 
 def test_a_token_is_named_for_a_week_before_and_after_its_end(healthy):
     def named(days):
-        vitals = Vitals(healthy.at, tokens={"ci": healthy.at + days * DAY})
-        return one(healthy, Code.TOKEN_EXPIRING, vitals) is not None
+        vitals = Vitals(healthy.taken_at, token_expiries={"ci": healthy.taken_at + days * DAY})
+        return one(healthy, ConditionCode.TOKEN_EXPIRING, vitals) is not None
 
     assert [named(days) for days in (7.1, 6.9, -6.9, -7.1)] == [False, True, True, False]
 
 
 def test_a_failing_login_is_an_error_once_the_token_has_expired(healthy):
-    logins = (FailingLogin(healthy.at, "no answer", healthy.at + left) for left in (1, -1))
-    found = (one(healthy, Code.LOGIN_FAILING, Vitals(healthy.at, login=each)) for each in logins)
+    logins = (
+        FailingLogin(healthy.taken_at, "no answer", healthy.taken_at + left) for left in (1, -1)
+    )
+    found = (
+        one(healthy, ConditionCode.LOGIN_FAILING, Vitals(healthy.taken_at, login=each))
+        for each in logins
+    )
     assert [each.severity for each in found] == [WARNING, ERROR]
 
 
 def test_a_missing_secret_is_an_error_if_nothing_serves(stage):
     stage.begin(definition(pod={"secrets": {"p": {"secret": "p", "env-key": "P"}}}))
-    stage.until(lambda: Code.SECRET_MISSING in stage.codes())
-    assert stage.codes()[Code.SECRET_MISSING] is ERROR
+    stage.until(lambda: ConditionCode.SECRET_MISSING in stage.codes())
+    assert stage.codes()[ConditionCode.SECRET_MISSING] is ERROR
     assert health(stage.scheduler.view)[0] < 300
 
 
@@ -360,5 +421,5 @@ def test_a_volume_is_to_grow_only_if_its_disk_has_room(stage):
     for free, command in ((500.0, "grow db-0 150"), (40.0, "list")):
         stage.world.reports.use[stage.volume()] = VolumeUse(98.0, 700.0, free)
         stage.wait(130.0)
-        found = one(stage.scheduler.view, Code.VOLUME_FILLING)
+        found = one(stage.scheduler.view, ConditionCode.VOLUME_FILLING)
         assert found.command == f"holdfast volumes {command}"

@@ -5,8 +5,8 @@ import random
 import pytest
 
 from holdfast.api.routes.pod_bodies import instance_body, loss_body
-from holdfast.core.conditions.codes import CRITICAL, Code
-from holdfast.core.instances.encryption import unproven_secret
+from holdfast.core.conditions.codes import CRITICAL, ConditionCode
+from holdfast.core.instances.encryption import why_secret_unproven
 from holdfast.core.records.encryption import Encryption
 from holdfast.rebuild.choices import Choices
 from holdfast.rebuild.cluster import parse_cluster
@@ -43,7 +43,7 @@ def test_an_instance_that_is_down_waits_for_its_key_and_starts_with_it(operator,
         places.value = VALUE[::-1]
         stage.wait(10.0)
         stage.agent().end_task(stage.task(), "TASK_FAILED")
-        stage.until(lambda: stage.codes().get(Code.VOLUME_KEY_MISSING) is CRITICAL)
+        stage.until(lambda: stage.codes().get(ConditionCode.VOLUME_KEY_MISSING) is CRITICAL)
         assert "another value" in operator.run("holdfast explain db-0").output
         places.value = VALUE
         stage.until(lambda: not stage.codes())
@@ -77,7 +77,7 @@ def test_each_command_and_its_question_say_that_the_new_volume_is_plain(stage, o
     stage.update(**one_volume(False))
     stage.wait(10.0)
     plain, view = "volume data of db-0 is NOT encrypted", stage.scheduler.view
-    assert plain in loss_body(view, "db-0", view.at)["message"]
+    assert plain in loss_body(view, "db-0", view.taken_at)["message"]
     assert plain in instance_body(view, "db-0")["new_volumes"][0]
     answer = operator.run(f"holdfast {command.format(host=stage.agent().hostname)}").output
     assert plain in " ".join(answer.split())
@@ -92,9 +92,9 @@ def test_rebuilt_records_know_where_the_key_is_and_allow_no_new_setup(operator, 
         (volume,) = made.ledger.pods["db-0"].reservation.volumes
         assert volume.encryption == Encryption(SECRET, new=False)
         spec = world.target.pod("db")
-        assert "still opens the volumes of db-0" in unproven_secret(made.ledger, spec)
+        assert "still opens the volumes of db-0" in why_secret_unproven(made.ledger, spec)
         made.ledger.keys = stage.scheduler.view.shortage.keys
-        assert not unproven_secret(made.ledger, spec)
+        assert not why_secret_unproven(made.ledger, spec)
 
 
 def test_a_move_to_a_named_host_tries_it_at_once_after_its_disk_is_mended(operator, tmp_path):
@@ -103,7 +103,7 @@ def test_a_move_to_a_named_host_tries_it_at_once_after_its_disk_is_mended(operat
         other = next(agent for agent in stage.world.agents if agent is not stage.agent())
         other.can_encrypt = False
         stage.world.order("pod move", "db-0", to=other.hostname)
-        stage.until(lambda: Code.MOVE_FAILED in stage.codes())
+        stage.until(lambda: ConditionCode.MOVE_FAILED in stage.codes())
         other.can_encrypt = True
         stage.world.order("pod move", "db-0", to=other.hostname)
         stage.until(lambda: stage.agent() is other, seconds=120.0)
@@ -131,7 +131,7 @@ def test_an_instance_that_never_started_leaves_and_only_what_is_known_empty_goes
     assert not first.fails_once
     assert stage.agent() is not first
     assert len(first.volumes) == 2
-    assert not stage.scheduler.view.intents
+    assert not stage.scheduler.view.destroy_intents
 
 
 def test_an_instance_that_has_run_stays_although_an_added_volume_cannot_be_encrypted(stage):
@@ -191,7 +191,7 @@ def test_a_key_stays_if_its_volume_was_never_offered_for_its_destruction(stage):
 def test_a_task_restarts_while_the_folder_hangs(stage):
     places = install(stage, True)
     places.rounds.hang, failed = True, stage.task()
-    stage.until(lambda: Code.VOLUME_KEYS_NOT_COPIED in stage.codes())
+    stage.until(lambda: ConditionCode.VOLUME_KEYS_NOT_COPIED in stage.codes())
     assert "/keys/sim does not answer" in stage.conditions()[0].text
     stage.agent().end_task(failed, "TASK_FAILED")
     stage.restart()
@@ -214,7 +214,7 @@ def test_nothing_says_that_data_is_kept_when_older_records_have_a_shredded_volum
     stage.scheduler.die()
     world.records.raw.clear()
     world.records.raw.update(older)
-    stage.until(lambda: Code.VOLUME_KEY_MISSING in stage.codes())
+    stage.until(lambda: ConditionCode.VOLUME_KEY_MISSING in stage.codes())
     stage.wait(150.0)
     found = [each for each in stage.conditions() if each.instances]
     assert len(found) > 1

@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from tests.simulation.bad_states.of_instances import READINESS_CHECK
 from tests.simulation.bad_states.stage import definition
 
@@ -17,8 +17,8 @@ def follow(operator):
 def deploy(stage):
     """Stop at the moment at which the plan is complete."""
     stage.begin(definition(pod=ONE, task=READINESS_CHECK), 4)
-    stage.world.clock.run_until(100.0, lambda: stage.scheduler.view.deployed)
-    assert stage.scheduler.view.deployed
+    stage.world.clock.run_until(100.0, lambda: stage.scheduler.view.deployed_config_id)
+    assert stage.scheduler.view.deployed_config_id
 
 
 def crash(stage):
@@ -51,7 +51,7 @@ def test_a_crash_loop_is_no_success_between_two_crashes(stage, follow):
         stage.wait(10.0)
         stage.until(lambda: stage.task().alive)
     stage.wait(5.0)
-    assert Code.INSTANCE_CRASHING in stage.codes()
+    assert ConditionCode.INSTANCE_CRASHING in stage.codes()
     assert follow(5).exit_code == 10
     assert follow(90).exit_code == 0
 

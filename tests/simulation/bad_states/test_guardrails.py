@@ -6,9 +6,9 @@ from holdfast.api.routes import hosts
 from holdfast.compliance.evidence import of_data
 from holdfast.compliance.findings import Status
 from holdfast.core.conditions import guardrails
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from holdfast.core.conditions.guardrails import running_breaches
-from holdfast.core.updates.existing import existing
+from holdfast.core.updates.existing import existing_service
 from holdfast.mesos.machines import AgentState, Machine
 from holdfast.mesos.messages import Offer
 from tests.simulation.bad_states.of_policy import in_force
@@ -20,7 +20,7 @@ ANYWHERE = {"placement": ""}
 
 
 def broken(stage):
-    found = (each for each in stage.conditions() if each.code is Code.GUARDRAIL_BROKEN)
+    found = (each for each in stage.conditions() if each.code is ConditionCode.GUARDRAIL_BROKEN)
     return {each.subject.name: each for each in found}
 
 
@@ -67,7 +67,7 @@ def test_a_plain_volume_restarts_but_gets_no_successor(stage, operator):
         assert "Add `encryption: true`" in refused(operator, f"holdfast {line}")
     assert stage.task().id == before
     stage.type("holdfast pod restart db-0")
-    stage.until(lambda: set(stage.codes()) == {Code.GUARDRAIL_BROKEN})
+    stage.until(lambda: set(stage.codes()) == {ConditionCode.GUARDRAIL_BROKEN})
     assert (stage.task().id != before, stage.agent().hostname) == (True, host)
 
 
@@ -107,7 +107,7 @@ def test_an_update_counts_the_disk_that_volumes_really_have(stage, size, disk):
     volume = {"path": "data", "type": "ROOT", "size": size}
     more = definition(pod={"count": 4}, task={"volume": volume})
     view = stage.scheduler.view
-    (problem,) = existing(view).refusals(more, policy=view.policy)
+    (problem,) = existing_service(view).refusals(more, policy=view.admission_policy)
     assert f"asks for {disk} MB of disk" in problem.message
     stage.update(task={"volume": volume})
     in_force(stage, {}, limits={"sim": {"disk": 250}})
@@ -134,7 +134,7 @@ def test_an_agent_that_is_away_or_back_without_its_disk_proves_no_copy(stage):
     assert copies() is Status.PASS
     agent = stage.agent()
     agent.power_off()
-    stage.until(lambda: Code.AGENT_UNREACHABLE in stage.codes())
+    stage.until(lambda: ConditionCode.AGENT_UNREACHABLE in stage.codes())
     assert copies() is Status.UNKNOWN
     agent.wipe()
     agent.power_on(new_id=True)
@@ -239,7 +239,7 @@ def test_no_move_to_a_forbidden_host_is_begun_or_proposed(stage, operator, rules
     if rule == "regions":
         other.region = "there"
     stage.world.order("pod move", "db-0", to=other.hostname)
-    stage.until(lambda: Code.MOVE_FAILED in stage.codes())
+    stage.until(lambda: ConditionCode.MOVE_FAILED in stage.codes())
     assert stage.conditions()[0].command == f"holdfast pod move db-0 --to {other.hostname}"
     in_force(stage, rules)
     assert stage.conditions()[0].command == "holdfast pod move db-0"

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from tests.simulation.bad_states.of_storage import begin
 from tests.simulation.bad_states.stage import definition
 from tests.simulation.bad_states.test_replicated import said
@@ -44,6 +44,6 @@ def test_before_a_failover(stage, operator, keys):
     begin(stage, pod={"image": "db:1", **keys})
     allow_images(stage)
     stage.agent().power_off()
-    stage.until(lambda: Code.AGENT_UNREACHABLE in stage.codes())
+    stage.until(lambda: ConditionCode.AGENT_UNREACHABLE in stage.codes())
     for line in ("pod failover db-0 --dry-run", "pod failover db-0"):
         assert warns(operator, line) == (not keys), line

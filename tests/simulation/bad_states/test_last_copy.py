@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from tests.simulation.bad_states import test_encryption as encrypted
 from tests.simulation.bad_states.of_moves import host_of, install
 
@@ -27,10 +27,10 @@ def test_outdated_records_do_not_give_moved_data_up(stage, operator):
     stage.scheduler.die()
     records.clear()
     records.update(older)
-    stage.until(lambda: Code.RECORDS_OUTDATED in stage.codes())
+    stage.until(lambda: ConditionCode.RECORDS_OUTDATED in stage.codes())
     stage.wait(20.0)
     assert "--rebuild" in operator.run("holdfast status").output
-    assert "records are outdated" in stage.scheduler.view.pods["db-0"].tasks[0].failed.text
+    assert "records are outdated" in stage.scheduler.view.pods["db-0"].tasks[0].last_failure.text
     agent.end_task(task, "TASK_FAILED", "exited with status 1")
     stage.until(lambda: volume in stage.scheduler.view.quarantined)
     stage.wait(40.0)
@@ -100,7 +100,7 @@ def test_peers_are_copies_only_while_their_data_descends_from_the_volume(stage, 
         for name in ("db-0", "db-1"):
             operator.type(f"holdfast pod replace {name} --yes --force --yes-empty {name}")
     stage.wait(60.0)
-    assert not stage.scheduler.view.upkeep.down
+    assert not stage.scheduler.view.maintenance.down
     assert set(last_copies(operator)) == lost
     for volume in lost - {first}:
         operator.type(f"holdfast volumes destroy {volume} --yes-destroy {volume}")

@@ -1,6 +1,6 @@
 """A condition holds until there is evidence that it is over, and keeps its cause."""
 
-from holdfast.core.conditions.codes import CRITICAL, Code
+from holdfast.core.conditions.codes import CRITICAL, ConditionCode
 from holdfast.notify.message import Status
 from tests.simulation.bad_states import of_data
 
@@ -8,11 +8,11 @@ from tests.simulation.bad_states import of_data
 def test_maintenance_does_not_hide_an_agent_that_never_confirmed_the_stop(stage):
     stage.install()
     stage.agent().cut_off()
-    stage.until(lambda: Code.AGENT_UNREACHABLE in stage.codes())
+    stage.until(lambda: ConditionCode.AGENT_UNREACHABLE in stage.codes())
     stage.type(f"holdfast maintenance start {stage.agent().hostname}")
     stage.wait(30.0)
-    assert stage.codes()[Code.AGENT_UNREACHABLE] is CRITICAL
-    assert Code.INSTANCE_STOPPED not in stage.codes()
+    assert stage.codes()[ConditionCode.AGENT_UNREACHABLE] is CRITICAL
+    assert ConditionCode.INSTANCE_STOPPED not in stage.codes()
 
 
 def test_the_fault_of_a_stopped_volume_outlives_the_scheduler(stage):
@@ -23,7 +23,7 @@ def test_the_fault_of_a_stopped_volume_outlives_the_scheduler(stage):
     stage.wait(30.0)
     stage.restart()
     stage.wait(150.0)
-    assert Code.VOLUME_READ_ONLY in stage.codes()
+    assert ConditionCode.VOLUME_READ_ONLY in stage.codes()
     assert Status.RESOLVED not in [each.status for each in stage.told]
     mend()
     stage.type(f"holdfast maintenance end {host}")
@@ -36,8 +36,8 @@ def test_a_full_disk_is_still_named_when_it_has_ended_its_agent(stage):
     agent.end_task(stage.task(), "TASK_FAILED", "exit code 1: the disk of the agent is full")
     stage.wait(20.0)
     agent.cut_off()
-    stage.until(lambda: Code.AGENT_UNREACHABLE in stage.codes())
-    (lost,) = (each for each in stage.conditions() if each.code is Code.AGENT_UNREACHABLE)
+    stage.until(lambda: ConditionCode.AGENT_UNREACHABLE in stage.codes())
+    (lost,) = (each for each in stage.conditions() if each.code is ConditionCode.AGENT_UNREACHABLE)
     assert "the disk of the agent is full" in lost.text
 
 

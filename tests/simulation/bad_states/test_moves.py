@@ -5,7 +5,7 @@ import json
 import pytest
 import requests
 
-from holdfast.core.conditions.codes import INFO, Code
+from holdfast.core.conditions.codes import INFO, ConditionCode
 from holdfast.core.records.moves import MovePhase
 from holdfast_cli.client import polling
 from tests.simulation.bad_states.of_moves import crash_on_target, host_of, install
@@ -78,7 +78,7 @@ def test_without_watch_a_failure_at_the_start_is_told(stage, operator):
     assert result.exit_code == 6
     assert "no other agent fits" in result.stderr
     assert all(host_of(stage, f"db-{index}") in result.stderr for index in range(1, 5))
-    assert Code.MOVE_FAILED in stage.codes()
+    assert ConditionCode.MOVE_FAILED in stage.codes()
     operator.type("holdfast pod move db-0 --cancel")
     assert not stage.codes()
 

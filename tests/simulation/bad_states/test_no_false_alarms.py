@@ -3,7 +3,7 @@
 import pytest
 
 from holdfast.api.routes.metrics import Metrics
-from holdfast.core.conditions.codes import ERROR, INFO, Code
+from holdfast.core.conditions.codes import ERROR, INFO, ConditionCode
 from holdfast.mesos.messages import TaskState
 from holdfast.notify.message import Status
 from holdfast.service.image_pins import with_pins
@@ -50,8 +50,8 @@ def test_an_instance_that_is_no_longer_ready_is_so_everywhere(stage, operator):
     stage.install(pod={"count": 1}, task=READINESS_CHECK)
     assert "no longer ready" not in operator.run("holdfast pod status").output
     stage.agent().lag(stage.task(), True)
-    stage.until(lambda: Code.READINESS_LOST in stage.codes())
-    assert stage.codes()[Code.TOO_MANY_DOWN] is ERROR, "nothing serves"
+    stage.until(lambda: ConditionCode.READINESS_LOST in stage.codes())
+    assert stage.codes()[ConditionCode.TOO_MANY_DOWN] is ERROR, "nothing serves"
     for command in ("pod status", "explain", "recover"):
         assert "no longer ready" in operator.run(f"holdfast {command}").output
     metrics = Metrics(lambda: [stage.scheduler.view]).text().decode()
@@ -104,6 +104,8 @@ def test_a_volume_of_the_image_is_info_if_its_variable_points_elsewhere(operator
         for agent in stage.world.agents:
             agent.features = WITH_IMAGES
         stage.wait(120.0)
-        (found,) = (each for each in stage.conditions() if each.code is Code.DATA_OUTSIDE_VOLUME)
+        (found,) = (
+            each for each in stage.conditions() if each.code is ConditionCode.DATA_OUTSIDE_VOLUME
+        )
         assert found.severity is INFO
         assert "but PGDATA points to a volume" in found.text

@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from holdfast.service.image_pins import with_pins
 from holdfast.service.model import ImageConfig, ImagePin
 from holdfast.service.update_preview import preview_update
@@ -123,6 +123,6 @@ def test_recovery_does_not_wait_with_the_update(stage, essential):
 
 def test_a_pod_of_commands_without_mounts_is_only_warned_of(stage):
     task = begin(stage, {})
-    assert Code.DATA_OUTSIDE_VOLUME in stage.codes()
+    assert ConditionCode.DATA_OUTSIDE_VOLUME in stage.codes()
     stage.type("holdfast pod restart db-0")
     stage.until(lambda: not task.alive)

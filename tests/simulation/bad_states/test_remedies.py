@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 from click.testing import CliRunner
 
-from holdfast.core.conditions.codes import CRITICAL, ERROR, Code
-from holdfast.core.conditions.remedies.remedy import Way
-from holdfast.core.conditions.summary import conditions
+from holdfast.core.conditions.codes import CRITICAL, ERROR, ConditionCode
+from holdfast.core.conditions.remedies.remedy import RemedyKind
+from holdfast.core.conditions.summary import all_conditions
 from holdfast_cli.dcos_commons import ANSWERS_IN_JSON
 from holdfast_cli.main import main
 from holdfast_executor.contract.volume_use import IO_ERROR, NO_SPACE
@@ -45,7 +45,7 @@ def retired(stage):
 def test_a_lost_instance_is_offered_its_backup_everywhere_before_an_empty_volume(stage, operator):
     stage.install_with_backups(BY_HAND)
     lose(stage)
-    assert ways(stage) == [Way.WAIT, Way.RESTORE, Way.EMPTY]
+    assert ways(stage) == [RemedyKind.WAIT, RemedyKind.RESTORE, RemedyKind.EMPTY]
     stage.until(lambda: stage.told)
     shown = [operator.run(f"holdfast {each}").output for each in ("status", "explain", "recover")]
     for text in (*shown, stage.told[-1].text):
@@ -68,11 +68,11 @@ def test_a_script_that_agrees_to_all_is_told_the_better_way_and_loses_nothing(st
 def test_a_member_that_crashes_on_its_own_data_is_refilled(stage, operator):
     stage.install(pod=WITH_COPIES)
     damage(stage)
-    stage.until(lambda: Code.INSTANCE_CRASHING in stage.codes())
-    assert (stage.codes()[Code.INSTANCE_CRASHING], ways(stage)) == (ERROR, [])
+    stage.until(lambda: ConditionCode.INSTANCE_CRASHING in stage.codes())
+    assert (stage.codes()[ConditionCode.INSTANCE_CRASHING], ways(stage)) == (ERROR, [])
     stage.until(lambda: ways(stage))
-    assert stage.codes()[Code.INSTANCE_CRASHING] is CRITICAL
-    assert ways(stage) == [Way.BY_HAND, Way.REFILL]
+    assert stage.codes()[ConditionCode.INSTANCE_CRASHING] is CRITICAL
+    assert ways(stage) == [RemedyKind.BY_HAND, RemedyKind.REFILL]
     operator.type("holdfast recover --confirm sim")  # as in a script of an earlier release
     assert operator.run("holdfast recover", "n").exit_code == 1
     assert not retired(stage)
@@ -101,10 +101,10 @@ def test_nothing_is_given_up_while_the_peers_are_only_restarting(stage, operator
     stage.install(pod={**WITH_COPIES, "min-ready-secs": 200})
     operator.type("holdfast pod restart db-1")
     lose(stage)
-    assert ways(stage) == [Way.WAIT, Way.WAIT]
+    assert ways(stage) == [RemedyKind.WAIT, RemedyKind.WAIT]
     operator.run("holdfast recover", "db-0")
     assert not retired(stage)
-    stage.until(lambda: ways(stage) == [Way.WAIT, Way.REFILL])
+    stage.until(lambda: ways(stage) == [RemedyKind.WAIT, RemedyKind.REFILL])
 
 
 def test_after_a_move_the_volume_that_was_left_comes_before_an_empty_one(stage, operator):
@@ -114,13 +114,16 @@ def test_after_a_move_the_volume_that_was_left_comes_before_an_empty_one(stage, 
     stage.until(lambda: retired(stage) and not stage.codes())
     damage(stage)
     stage.until(lambda: ways(stage))
-    assert ways(stage) == [Way.BY_HAND, Way.RETURN, Way.EMPTY]
+    assert ways(stage) == [RemedyKind.BY_HAND, RemedyKind.RETURN, RemedyKind.EMPTY]
     operator.type("holdfast recover")
     stage.until(lambda: not stage.codes())
     assert stage.volume() == first
     damage(stage)
     stage.until(lambda: ways(stage))
-    assert ways(stage) == [Way.BY_HAND, Way.EMPTY]  # the other one was left in a crash loop
+    assert ways(stage) == [
+        RemedyKind.BY_HAND,
+        RemedyKind.EMPTY,
+    ]  # the other one was left in a crash loop
 
 
 def test_a_declined_way_is_followed_by_the_next(stage, operator):
@@ -143,10 +146,10 @@ def test_a_failing_update_names_the_error_and_the_last_revision_that_ran(
     stage.install(pod=slow)
     for number in range(updates):
         stage.update(pod=slow, task={"env": {"CRASHES_AFTER": str(number + 1)}})
-        stage.until(lambda: Way.ROLL_BACK in ways(stage))
+        stage.until(lambda: RemedyKind.ROLL_BACK in ways(stage))
     assert first_command(operator) == f"holdfast update {rollback}"
     (found,) = (each for each in stage.conditions() if each.remedies)
-    assert stage.scheduler.view.pods["db-0"].task("server").failed.text in found.text
+    assert stage.scheduler.view.pods["db-0"].task("server").last_failure.text in found.text
 
 
 def test_an_update_that_ends_the_crashes_ends_their_warning(stage):
@@ -163,7 +166,7 @@ def test_a_paused_recovery_is_resumed_first(stage, operator):
     operator.type("holdfast plan pause recovery")
     lose(stage)
     operator.type(first_command(operator))
-    stage.until(lambda: ways(stage) == [Way.WAIT, Way.REFILL])
+    stage.until(lambda: ways(stage) == [RemedyKind.WAIT, RemedyKind.REFILL])
 
 
 def test_a_peer_with_a_failing_helper_still_counts_as_a_copy(stage):
@@ -171,9 +174,9 @@ def test_a_peer_with_a_failing_helper_still_counts_as_a_copy(stage):
     stage.install(pod=WITH_COPIES, tasks={"helper": helper})
     stage.world.worn["db-1", "db-1-helper"] = ""
     stage.agent("db-1").end_task(stage.task("db-1", "helper"), "TASK_FAILED")
-    stage.until(lambda: ways(stage, "db-1") == [Way.BY_HAND])
+    stage.until(lambda: ways(stage, "db-1") == [RemedyKind.BY_HAND])
     lose(stage)
-    assert ways(stage)[-1] is Way.REFILL
+    assert ways(stage)[-1] is RemedyKind.REFILL
 
 
 def test_the_dry_run_of_a_script_shows_what_that_script_does(stage, operator):
@@ -214,7 +217,12 @@ def test_a_volume_that_was_only_out_of_reach_comes_before_the_older_backup(stage
     stage.wait(120.0)
     damage(stage)
     stage.until(lambda: ways(stage))
-    assert ways(stage) == [Way.BY_HAND, Way.RETURN, Way.RESTORE, Way.EMPTY]
+    assert ways(stage) == [
+        RemedyKind.BY_HAND,
+        RemedyKind.RETURN,
+        RemedyKind.RESTORE,
+        RemedyKind.EMPTY,
+    ]
     assert first in operator.run("holdfast recover --dry-run").output
 
 
@@ -226,10 +234,10 @@ def test_no_backup_is_proposed_while_a_survivor_has_the_data(stage, operator):
     stage.until(lambda: stage.scheduler.view.service.pods[0].lost_majority and not stage.codes())
     lose(stage, "db-0")
     lose(stage, "db-1")
-    assert ways(stage) == [Way.WAIT, Way.BY_HAND, Way.BY_HAND]
+    assert ways(stage) == [RemedyKind.WAIT, RemedyKind.BY_HAND, RemedyKind.BY_HAND]
     assert "These commands run" not in operator.run("holdfast recover --dry-run").output
     lose(stage, "db-2")
-    assert ways(stage) == [Way.WAIT, Way.BY_HAND, Way.RESTORE]
+    assert ways(stage) == [RemedyKind.WAIT, RemedyKind.BY_HAND, RemedyKind.RESTORE]
 
 
 def test_a_volume_that_was_left_because_it_was_full_is_a_way_back(stage, operator):
@@ -242,9 +250,11 @@ def test_a_volume_that_was_left_because_it_was_full_is_a_way_back(stage, operato
 
     def ways_with(fault):
         volumes = tuple(replace(each, fault=(fault, 1.0)) for each in left.reservation.volumes)
-        former = replace(left.former, reservation=replace(left.reservation, volumes=volumes))
-        found = conditions(replace(view, retired={left.id: replace(left, former=former)}))
+        former = replace(left.former_record, reservation=replace(left.reservation, volumes=volumes))
+        found = all_conditions(
+            replace(view, retired={left.id: replace(left, former_record=former)})
+        )
         return [each.way for each in found[0].remedies]
 
-    assert Way.RETURN in ways_with(NO_SPACE)
-    assert Way.RETURN not in ways_with(IO_ERROR)
+    assert RemedyKind.RETURN in ways_with(NO_SPACE)
+    assert RemedyKind.RETURN not in ways_with(IO_ERROR)

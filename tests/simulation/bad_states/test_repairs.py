@@ -31,7 +31,7 @@ def test_a_corrected_declaration_passes_a_restart_that_fails(stage):
     install_with_password(stage)
     stage.agent().worn["db-0", "db-0-server"] = ""
     stage.type("holdfast plan restart deploy")
-    stage.until(lambda: stage.scheduler.view.pods["db-0"].task("server").failures > 1)
+    stage.until(lambda: stage.scheduler.view.pods["db-0"].task("server").failure_count > 1)
     stage.update(**with_password("2"))
     stage.until(lambda: {edition_of(stage, name) for name in ("db-0", "db-1")} == {"2"}, 60.0)
 
@@ -75,7 +75,7 @@ def has_room(stage, name):
 def keeps_crashing(stage, name):
     stage.agent(name).worn[name, f"{name}-server"] = ""
     stage.agent(name).end_task(stage.task(name), "TASK_FAILED")
-    stage.until(lambda: stage.scheduler.view.pods[name].task("server").failures > 1)
+    stage.until(lambda: stage.scheduler.view.pods[name].task("server").failure_count > 1)
 
 
 @pytest.mark.parametrize("peer", ["well", "unreachable", "crashes, too"])
@@ -101,7 +101,7 @@ def test_only_the_size_of_a_failing_update_reaches_a_full_instance(stage, is_pau
     broken = sized(200)
     broken["task"] |= CRASHES
     stage.update(**broken)
-    stage.until(lambda: stage.scheduler.view.failing)
+    stage.until(lambda: stage.scheduler.view.update_failures)
     if is_paused:
         stage.type("holdfast update pause")
     keeps_crashing(stage, "db-1")

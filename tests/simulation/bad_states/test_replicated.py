@@ -6,7 +6,7 @@ import pytest
 import requests
 
 from holdfast.agent.ceph.rules.faults import Fault, StorageError
-from holdfast.core.conditions.codes import INFO, Code
+from holdfast.core.conditions.codes import INFO, ConditionCode
 from holdfast.notify.message import Status
 from tests.simulation.bad_states.of_storage import begin, install, volume_of
 from tests.simulation.bad_states.stage import NAME
@@ -27,7 +27,7 @@ def said(operator, line, answer="y"):
 def test_an_instance_that_waits_for_its_volume_is_shown_everywhere(stage, operator):
     begin(stage)
     stage.world.storage.cluster.troubles[Trouble.FULL] = 60.0
-    stage.until(lambda: Code.VOLUME_CHANGE_FAILS in stage.codes())
+    stage.until(lambda: ConditionCode.VOLUME_CHANGE_FAILS in stage.codes())
     assert stage.scheduler.view.pods["db-0"].tasks == ()
     for line in READS:
         result = operator.run(f"holdfast {line}")
@@ -62,9 +62,9 @@ def test_an_automatic_failover_happens_when_status_says(stage, operator):
     install(stage, pod={"failover": {"after-secs": 60}})
     lost = stage.agent()
     lost.power_off()
-    stage.until(lambda: Code.AGENT_UNREACHABLE in stage.codes())
+    stage.until(lambda: ConditionCode.AGENT_UNREACHABLE in stage.codes())
     assert "it fails over in " in " ".join(operator.run("holdfast status").output.split())
-    left = stage.scheduler.view.verdicts["db-0"].deadline - stage.scheduler.view.at
+    left = stage.scheduler.view.recovery_decisions["db-0"].deadline - stage.scheduler.view.taken_at
     stage.wait(left - 6.0)
     assert stage.agent() is lost
     stage.wait(30.0)
@@ -95,7 +95,7 @@ def test_a_growth_restarts_nothing_and_raises_no_alarm(stage, operator):
     install(stage)
     task = stage.task()
     assert "growth COMPLETE" in said(operator, "volumes grow db-0 2GB --watch")
-    assert stage.scheduler.view.used[volume_of(stage)].disk == 2048
+    assert stage.scheduler.view.volume_use[volume_of(stage)].disk == 2048
     assert " 2048 MB " in said(operator, "pod status db-0")
     assert (stage.task() is task, stage.codes(), stage.told) == (True, {}, [])
 
@@ -124,4 +124,4 @@ def test_an_uninstall_that_the_storage_refuses_needs_somebody_at_once(stage):
     stage.until(lambda: refused)
     stage.wait(5.0)
     (found,) = stage.conditions()
-    assert (found.code, "a clone needs its data" in found.text) == (Code.PLAN_STUCK, True)
+    assert (found.code, "a clone needs its data" in found.text) == (ConditionCode.PLAN_STUCK, True)

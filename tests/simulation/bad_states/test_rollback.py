@@ -1,6 +1,6 @@
 """An operator rolls back an update that has stopped at a crashing instance."""
 
-from holdfast.core.orders import DefineService
+from holdfast.core.operator_commands import DefineService
 from holdfast.service.recipe import unpack
 
 
@@ -8,7 +8,7 @@ def test_only_the_updated_instance_restarts_and_the_rollback_lasts(stage):
     stage.install()
     volume, other = stage.volume(), stage.task("db-2")
     stage.world.update_badly(0)
-    stage.until(lambda: stage.scheduler.alive and stage.scheduler.view.failing)
+    stage.until(lambda: stage.scheduler.alive and stage.scheduler.view.update_failures)
     stage.restart()
 
     good, _bad = stage.scheduler.view.revisions

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from holdfast.service.problems import ServiceError
 from holdfast_cli.display import output
 from tests.simulation.bad_states.of_instances import WITH_ROLE
@@ -62,7 +62,9 @@ def test_a_refused_start_is_carried_out_after_the_instance_is_removed(stage, res
         stage.restart()
     stage.wait(30.0)
     assert count(stage) == 1
-    (refused,) = (each for each in stage.conditions() if each.code is Code.DEFINITION_REFUSED)
+    (refused,) = (
+        each for each in stage.conditions() if each.code is ConditionCode.DEFINITION_REFUSED
+    )
     assert "begins by itself" in refused.text
     stage.agent("db-1").end_task(stage.task("db-1", "job"), "TASK_FINISHED")
     stage.until(lambda: count(stage) == 2 and not stage.codes())
@@ -107,7 +109,9 @@ def test_the_printed_commands_give_up_a_hand_over_that_cannot_end(stage, operato
 def test_a_hand_over_that_fails_does_not_hold_up_the_former_count(stage, update):
     hands_over(stage, "needs PEER")
     stage.until(
-        lambda: (job := stage.scheduler.view.pods["db-1"].task("job")).failures > 3 and job.dead
+        lambda: (
+            (job := stage.scheduler.view.pods["db-1"].task("job")).failure_count > 3 and job.dead
+        )
     )
     assert "db-1 may LACK DATA" in update(leaving(2, "needs PEER"))
     assert count(stage) == 2
@@ -183,7 +187,7 @@ def test_an_instance_that_is_added_again_is_told_of_its_former_volume(stage, upd
 
 def test_a_failing_hand_over_is_no_fault_once_the_instance_stays(stage):
     hands_over(stage)
-    while stage.scheduler.view.pods["db-1"].task("job").failures < 3:
+    while stage.scheduler.view.pods["db-1"].task("job").failure_count < 3:
         stage.until(lambda: stage.scheduler.view.pods["db-1"].task("job").state == "TASK_RUNNING")
         stage.agent("db-1").end_task(stage.task("db-1", "job"), "TASK_FAILED")
         stage.world.clock.run_until(stage.world.clock.now + 2.0)
@@ -193,7 +197,7 @@ def test_a_failing_hand_over_is_no_fault_once_the_instance_stays(stage):
 
 def test_a_last_step_that_keeps_failing_is_left_out_on_request(stage, operator):
     hands_over(stage, "needs PEER")
-    stage.until(lambda: Code.PLAN_STUCK in stage.codes())
+    stage.until(lambda: ConditionCode.PLAN_STUCK in stage.codes())
     assert "Type: holdfast recover" in operator.run("holdfast status").output
     operator.type("holdfast recover")
     stage.until(lambda: "db-1" not in stage.scheduler.view.pods and not stage.codes())

@@ -3,8 +3,8 @@
 import copy
 import re
 
-from holdfast.core.conditions.codes import Code
-from holdfast.core.stamps.reports import note_report_stamp
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.stamps.reports import on_reported_stamp
 from tests.simulation.bad_states.of_data import BY_HAND
 from tests.simulation.clock import START
 from tests.simulation.machine import Folder
@@ -18,7 +18,9 @@ def volume_of(stage):
 
 
 def mismatch(stage):
-    return next((each for each in stage.conditions() if each.code is Code.VOLUME_MISMATCH), None)
+    return next(
+        (each for each in stage.conditions() if each.code is ConditionCode.VOLUME_MISMATCH), None
+    )
 
 
 def reboot_with(stage, folder):
@@ -42,7 +44,7 @@ def test_one_condition_says_how_old_the_data_is_and_outlasts_the_scheduler(stage
     right = set_back(stage)
     stage.restart()
     stage.wait(120.0)
-    assert list(stage.codes()) == [Code.VOLUME_MISMATCH]
+    assert list(stage.codes()) == [ConditionCode.VOLUME_MISMATCH]
     text = mismatch(stage).text
     assert re.search(r"db-0 does not start: volume data on host-\d is about [45] min older", text)
     assert "pod replace" not in text  # svc.yml does not say that the others have the data
@@ -120,7 +122,7 @@ def test_a_report_that_was_overtaken_is_no_return(stage):
     ledger = stage.world.judge.schedulers[-1].ledger
     (volume,) = ledger.pods["db-0"].local_volumes
     assert not list(
-        note_report_stamp(ledger, "db-0", volume, earlier, START + stage.world.clock.now)
+        on_reported_stamp(ledger, "db-0", volume, earlier, START + stage.world.clock.now)
     )
     stage.wait(300.0)
     assert not stage.codes()

@@ -3,7 +3,7 @@
 import pytest
 import requests
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from holdfast.core.records.triggers import RunState, Trigger
 from tests.simulation.bad_states.of_instances import READINESS_CHECK
 from tests.simulation.bad_states.of_scheduler import with_triggers
@@ -14,7 +14,7 @@ DAY = 86400.0
 
 
 def record(stage):
-    return stage.scheduler.view.triggers["job"]
+    return stage.scheduler.view.trigger_records["job"]
 
 
 def ended(stage, number):
@@ -49,13 +49,13 @@ def test_missed_times_are_made_up_for_once_and_all_views_tell(stage, operator):
 
     stage.ahead = 0.0  # the times of that clock would keep it from running for years
     stage.restart()
-    assert ended(stage, 2).began < stage.scheduler.view.at
+    assert ended(stage, 2).began < stage.scheduler.view.taken_at
 
 
 def test_runs_never_overlap(stage):
     stage.install(**with_triggers({"schedule": "* * * * *"}, "run", count=1))
     stage.wait(190.0)
-    assert record(stage).open.number == 1
+    assert record(stage).open_run.number == 1
     assert "no run is complete after" in stage.conditions()[0].text
 
 
@@ -70,7 +70,7 @@ def test_only_a_whole_run_is_proof(stage, operator):
     stage.type("holdfast plan start job")
     proven = ended(stage, 3).began
     stage.type("holdfast plan restart job db 'db-0:[job]'")
-    assert record(stage).open is not None
+    assert record(stage).open_run is not None
     assert (ended(stage, 3).whole, record(stage).proven) == (False, proven)
 
 
@@ -78,7 +78,7 @@ def test_stop_suspends_until_a_start_and_pause_until_resume(stage, operator):
     stage.install(**with_triggers(GROWS, count=1))
     assert "`holdfast plan resume job` or start a run" in said(operator, "holdfast plan stop job")
     stage.type("holdfast plan start job")
-    assert Code.PLAN_SUSPENDED not in stage.codes()
+    assert ConditionCode.PLAN_SUSPENDED not in stage.codes()
     stage.type("holdfast plan pause job")
     stage.type("holdfast plan start job")
     ended(stage, 1)
@@ -110,7 +110,7 @@ def test_growth_counts_once_it_is_deployed(stage):
     resize(2)
     assert ended(stage, 1).trigger is Trigger.GROWTH
     resize(2, {})
-    assert not stage.scheduler.view.triggers
+    assert not stage.scheduler.view.trigger_records
     assert not [path for path in stage.world.records.raw if "triggers/" in path]
 
 
@@ -130,7 +130,7 @@ def test_a_run_waits_for_an_instance_that_is_no_longer_ready(stage):
     keys = with_triggers({"schedule": "*/5 * * * *"}, count=2)
     stage.install(**keys, task=READINESS_CHECK)
     stage.agent("db-1").lag(stage.task("db-1"), True)
-    stage.until(lambda: stage.scheduler.view.plan_waits == {"job": "db-1 is not ready"})
+    stage.until(lambda: stage.scheduler.view.triggered_plan_waits == {"job": "db-1 is not ready"})
     before = record(stage).run
     stage.wait(30.0)
     assert record(stage).run == before
@@ -248,11 +248,13 @@ def test_a_new_secret_of_a_task_holds_up_no_server(stage, operator):
     assert record(stage).run.number == 1
 
     stage.update(**with_secrets("ann", "bob"))
-    stage.until(lambda: Code.SECRET_MISSING in stage.codes())
+    stage.until(lambda: ConditionCode.SECRET_MISSING in stage.codes())
     assert "plan job cannot run: it waits for secret bob" in stage.conditions()[0].text
     assert servers(stage) == before
     stage.type("holdfast pod restart db-0")
-    stage.until(lambda: servers(stage) != before and list(stage.codes()) == [Code.SECRET_MISSING])
+    stage.until(
+        lambda: servers(stage) != before and list(stage.codes()) == [ConditionCode.SECRET_MISSING]
+    )
     (stage.folder / "bob").write_text("the password of bob")
     assert ended(stage, 2).trigger is Trigger.CHANGE
     assert not stage.codes()

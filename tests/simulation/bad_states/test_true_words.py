@@ -13,9 +13,9 @@ from holdfast.backup.listing import Lister
 from holdfast.backup.repositories import Repositories, Repository
 from holdfast.backup.watch import RepositoryWatch
 from holdfast.core.conditions.cluster import of_cluster
-from holdfast.core.conditions.codes import ERROR, INFO, WARNING, Code
+from holdfast.core.conditions.codes import ERROR, INFO, WARNING, ConditionCode
 from holdfast.core.records.backups import BackupRecord
-from holdfast.core.records.uninstall import Forgotten, Uninstalling
+from holdfast.core.records.uninstall import ForgottenReservation, Uninstalling
 from holdfast.notify import words
 from holdfast.notify.incidents import Change, Incident
 from holdfast.notify.message import Kind, Status
@@ -54,18 +54,20 @@ def led(operator, tmp_path_factory):
 def test_status_tells_backups_that_are_gone_from_those_never_made(backed_up, made, left, said):
     service = replace(backed_up.service, pods=(replace(backed_up.service.pods[0], count=2),))
     view = replace(
-        backed_up, service=service, backups={BACK_UP: BackupRecord(BACK_UP, 1.0, made, left=left)}
+        backed_up,
+        service=service,
+        backup_records={BACK_UP: BackupRecord(BACK_UP, 1.0, made, left=left)},
     )
     passed = {"last_test_restore": 2.0, "test_restore_passed": True}
-    told = status._backup({**_backup(view, BACK_UP), **passed}, view.at)
+    told = status._backup({**_backup(view, BACK_UP), **passed}, view.taken_at)
     assert said in told
     assert ("passed" in told) == (said != "NONE LEFT")
 
 
 def test_an_uninstall_names_the_backups_and_hosts_that_it_leaves(backed_up):
-    done = Uninstalling(backed_up.at, done=True)
+    done = Uninstalling(backed_up.taken_at, done=True)
     assert "its backups are kept" in health(replace(backed_up, uninstalling=done))[1]["message"]
-    done = replace(done, forgotten=(Forgotten("db-0", "host-1", ("v",), done.at),))
+    done = replace(done, forgotten=(ForgottenReservation("db-0", "host-1", ("v",), done.at),))
     assert "nothing is left" not in health(replace(backed_up, uninstalling=done))[1]["message"]
 
 
@@ -75,10 +77,10 @@ def test_an_uninstall_that_a_lost_host_blocks_needs_attention(stage):
     agent.cut_off()
     stage.world.uninstall(by_order=True)
     stage.wait(20.0)
-    assert list(stage.codes()) == [Code.UNINSTALLING]
+    assert list(stage.codes()) == [ConditionCode.UNINSTALLING]
     stage.wait(80.0)
     (found,) = stage.conditions()
-    assert (found.code, found.severity) == (Code.PLAN_STUCK, WARNING)
+    assert (found.code, found.severity) == (ConditionCode.PLAN_STUCK, WARNING)
     assert f"unreserve-resources-{agent.hostname}" in found.text
 
 
@@ -96,7 +98,7 @@ def test_a_notification_does_not_call_an_instance_down_that_runs(stage):
 def test_the_fault_of_an_only_instance_is_printed_once(stage, operator):
     stage.install(pod={"count": 1}, task=READINESS_CHECK)
     stage.agent().lag(stage.task(), True)
-    stage.until(lambda: Code.READINESS_LOST in stage.codes())
+    stage.until(lambda: ConditionCode.READINESS_LOST in stage.codes())
     for command in ("status", "conditions", "explain", "recover"):
         said = " ".join(operator.run(f"holdfast {command}").output.split())
         assert said.count("it lags") == 1
@@ -109,7 +111,7 @@ def test_instances_that_are_no_longer_ready_lead_to_their_logs(stage, operator):
     stage.install(task=READINESS_CHECK)
     for name in ("db-0", "db-1"):
         stage.agent(name).lag(stage.task(name), True)
-    stage.until(lambda: Code.TOO_MANY_DOWN in stage.codes())
+    stage.until(lambda: ConditionCode.TOO_MANY_DOWN in stage.codes())
     assert stage.conditions()[0].command == "holdfast logs db-0"
     said = operator.run("holdfast recover").output
     assert "A failing readiness check restarts nothing." in said
@@ -120,7 +122,7 @@ def test_recover_does_not_advise_itself(stage, operator):
     stage.install()
     for name in ("db-0", "db-1"):
         stage.agent(name).cut_off()
-    stage.until(lambda: Code.TOO_MANY_DOWN in stage.codes())
+    stage.until(lambda: ConditionCode.TOO_MANY_DOWN in stage.codes())
     assert "Type: holdfast recover" in operator.run("holdfast status").output
     said = operator.run("holdfast recover").output
     assert "ERROR too-many-down" in said
@@ -133,7 +135,7 @@ def test_a_server_that_runs_again_is_down_for_what_it_waits_for_now(stage):
     stage.patch.setattr(agent, "_ready", lambda task: None)
     agent.end_task(stage.task(), "TASK_FAILED", "the executor died")
     stage.wait(30.0)
-    (down,) = (each for each in stage.conditions() if each.code is Code.INSTANCE_DOWN)
+    (down,) = (each for each in stage.conditions() if each.code is ConditionCode.INSTANCE_DOWN)
     assert "the executor died" in down.text
     assert "not ready" in down.text
 
@@ -164,12 +166,12 @@ def test_a_repository_with_a_trouble_is_looked_at_again_after_a_good_backup(back
     views, looks = {NAME: backed_up}, []
     watch = RepositoryWatch(Lister(known), NAME, lambda: views)
     watch.step(looks.append, 0.0)
-    assert looks[-1].troubles
+    assert looks[-1].problems
     looks.clear()
     watch.step(looks.append, 1.0)
     assert not looks
-    record = replace(backed_up.backups[BACK_UP], made={"db-0": backed_up.at})
-    views[NAME] = replace(backed_up, backups={BACK_UP: record})
+    record = replace(backed_up.backup_records[BACK_UP], made={"db-0": backed_up.taken_at})
+    views[NAME] = replace(backed_up, backup_records={BACK_UP: record})
     watch.step(looks.append, 2.0)
     assert looks
 
@@ -184,16 +186,18 @@ def test_a_repository_with_a_trouble_is_looked_at_again_after_a_good_backup(back
     ],
 )
 def test_a_leader_without_reports_is_not_said_to_serve(led, missed, severity, of_leader):
-    overdue = Map({name: led.at - seconds for name, seconds in missed.items()})
-    (found,) = of_cluster(replace(led, upkeep=replace(led.upkeep, overdue=overdue)))
-    assert (found.code, found.severity) == (Code.TASKS_UNCONFIRMED, severity)
+    overdue = Map({name: led.taken_at - seconds for name, seconds in missed.items()})
+    (found,) = of_cluster(
+        replace(led, maintenance=replace(led.maintenance, overdue_reports=overdue))
+    )
+    assert (found.code, found.severity) == (ConditionCode.TASKS_UNCONFIRMED, severity)
     assert ("the leader db-0, so writes may hang" in found.text) is of_leader
 
 
 def test_a_lost_agent_is_explained_once_and_status_says_who_serves(stage, operator):
     stage.install(pod={"min-serving-copies": "majority"})
     stage.agent().cut_off()
-    stage.until(lambda: Code.AGENT_UNREACHABLE in stage.codes())
+    stage.until(lambda: ConditionCode.AGENT_UNREACHABLE in stage.codes())
     assert operator.run("holdfast status").output.startswith("Degraded: serving with 2 of 3 if")
     for command in ("holdfast recover", "holdfast health"):
         assert operator.run(command, "n").output.count("If it never comes back") == 1

@@ -2,8 +2,8 @@
 
 import pytest
 
-from holdfast.core.conditions.codes import Code
-from holdfast.core.launch import task_info
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.launch import task_data
 from holdfast.core.tasks import reports
 from holdfast_executor.contract.volume_use import VANISHED, VolumeState
 from tests.simulation.stamps import Stamps
@@ -25,13 +25,13 @@ def exchange(stage):
     told = stage.world.reports
     told.states[stage.volume()] = VolumeState(fault=VANISHED, error="its folder was deleted")
     told.emptied.add(stage.volume())
-    stage.until(lambda: Code.VOLUME_VANISHED in stage.codes())
+    stage.until(lambda: ConditionCode.VOLUME_VANISHED in stage.codes())
     told.states.clear()  # a new executor does not know the former folder
     stage.agent().end_task(stage.task(), "TASK_FAILED")
 
 
 def has_vanished(stage):
-    return Code.VOLUME_VANISHED in stage.codes()
+    return ConditionCode.VOLUME_VANISHED in stage.codes()
 
 
 def test_the_instance_waits_across_a_restart_until_the_files_are_back(stage, operator):
@@ -40,7 +40,7 @@ def test_the_instance_waits_across_a_restart_until_the_files_are_back(stage, ope
     stage.restart()
     assert has_vanished(stage)
     stage.wait(120.0)
-    assert {Code.VOLUME_VANISHED, Code.INSTANCE_CRASHING} <= stage.codes().keys()
+    assert {ConditionCode.VOLUME_VANISHED, ConditionCode.INSTANCE_CRASHING} <= stage.codes().keys()
     status = operator.run("holdfast status").output
     assert "volume-vanished" in status
     assert "are kept" not in status
@@ -82,8 +82,12 @@ def test_a_volume_that_is_only_empty_is_started(stage):
 @pytest.mark.parametrize(
     ("module", "name", "bug"),
     [
-        pytest.param(task_info, "_vanished", lambda held: {}, id="does_not_tell_the_executor"),
-        pytest.param(reports, "note_state", lambda *given: given[2], id="does_not_store_it"),
+        pytest.param(
+            task_data, "_vanished_variables", lambda held: {}, id="does_not_tell_the_executor"
+        ),
+        pytest.param(
+            reports, "record_reported_fault", lambda *given: given[2], id="does_not_store_it"
+        ),
     ],
 )
 def test_a_planted_bug_is_found(stage, monkeypatch, module, name, bug):

@@ -2,7 +2,7 @@
 
 import re
 
-from holdfast.core.updates.present_preview import preview_now
+from holdfast.core.updates.state_preview import preview_in_current_state
 from holdfast.service.update_preview import RESIZE
 from tests.simulation.bad_states.of_instances import _cut_off
 from tests.simulation.bad_states.stage import definition
@@ -12,7 +12,7 @@ def test_the_preview_names_an_instance_that_is_unreachable(stage):
     stage.install()
     _cut_off(stage, "db-0")
     stage.until(lambda: stage.scheduler.view.pods["db-0"].tasks[0].uncertain)
-    found = list(preview_now(stage.scheduler.view, definition(task={"cpus": 0.7})))
+    found = list(preview_in_current_state(stage.scheduler.view, definition(task={"cpus": 0.7})))
     assert {each.action for each in found} == {RESIZE}
     assert [each.name for each in found if "UNREACHABLE" in each.reason] == ["db-0"]
 

@@ -3,8 +3,8 @@
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
-from holdfast.core import orders as od
-from holdfast.core.records.plan import Phase, Plan, Status
+from holdfast.core import operator_commands as od
+from holdfast.core.records.plan import Phase, Plan, PlanStatus
 from holdfast.core.records.pods import Pod
 from holdfast.daemon.settings import Settings
 from holdfast.mesos.messages import AgentFeatures
@@ -85,7 +85,7 @@ class Cluster:
 
     def deployed(self) -> "Cluster":
         """The same once its deploy plan is complete."""
-        self.until(lambda: self.status("deploy") is Status.COMPLETE)
+        self.until(lambda: self.status("deploy") is PlanStatus.COMPLETE)
         return self
 
     def end(self) -> None:
@@ -105,7 +105,7 @@ class Cluster:
         (found,) = [phase for phase in self.plan(plan).phases if phase.name == name]
         return found
 
-    def status(self, plan: str) -> Status | None:
+    def status(self, plan: str) -> PlanStatus | None:
         """How far a plan is; None while no scheduler with the newest definition runs."""
         scheduler = self.world.newest
         if not scheduler.alive or scheduler.view.target_id != scheduler.ledger.target_id:
@@ -149,7 +149,7 @@ class Cluster:
 
     def order(
         self,
-        verb: od.Verb,
+        verb: od.CommandVerb,
         target: str,
         phase: str | None = None,
         step: str | None = None,

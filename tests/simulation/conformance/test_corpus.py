@@ -2,8 +2,8 @@
 
 import pytest
 
-from holdfast.core import orders as od
-from holdfast.core.records.plan import Status
+from holdfast.core import operator_commands as od
+from holdfast.core.records.plan import PlanStatus
 from holdfast.inputs.problems import Problem
 from holdfast.service.load import load
 from tests.definitions import HELLO, HELLO_WORLD
@@ -41,6 +41,6 @@ def test_it_is_deployed(name: str) -> None:
     cluster = Cluster(name).deployed()
     own = [p.name for p in cluster.world.newest.view.plans if p.name.startswith("sidecar")]
     for plan in own:
-        cluster.order(od.Verb.PLAN_START, plan)
-        cluster.until(lambda plan=plan: cluster.status(plan) is Status.COMPLETE)  # type: ignore[misc]
+        cluster.order(od.CommandVerb.PLAN_START, plan)
+        cluster.until(lambda plan=plan: cluster.status(plan) is PlanStatus.COMPLETE)  # type: ignore[misc]
     cluster.end()

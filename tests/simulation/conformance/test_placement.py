@@ -5,8 +5,8 @@ from collections.abc import Mapping
 
 import pytest
 
-from holdfast.core import orders as od
-from holdfast.core.records.plan import Status
+from holdfast.core import operator_commands as od
+from holdfast.core.records.plan import PlanStatus
 from holdfast_executor.contract.launch import TaskLaunch
 from tests.simulation.conformance.cluster import Cluster
 
@@ -32,7 +32,7 @@ def most(numbers: Mapping[str, int]) -> int:
 def test_placement_hostname_unique_also_after_replace() -> None:
     cluster = placed('[["hostname", "UNIQUE"]]', 5)
     assert len(set(cluster.hosts("hello"))) == 5
-    cluster.order(od.Verb.POD_REPLACE, "hello-0")
+    cluster.order(od.CommandVerb.POD_REPLACE, "hello-0")
     cluster.run(5.0)
     cluster.until(lambda: len(cluster.hosts("hello")) == 5 and "hello-0-server" in cluster.tasks())
     assert len(set(cluster.hosts("hello"))) == 5
@@ -68,12 +68,12 @@ def test_placement_that_nothing_matches_waits() -> None:
     """Until it is changed; what runs already is left alone."""
     cluster = Cluster("svc", HELLO_PLACEMENT="rack:LIKE:r[0-9]")
     cluster.run(120.0)
-    assert cluster.status("deploy") in (Status.IN_PROGRESS, Status.PENDING)
+    assert cluster.status("deploy") in (PlanStatus.IN_PROGRESS, PlanStatus.PENDING)
     assert not cluster.tasks()
     explained = cluster.world.newest.view.explanations["hello-0"]
     assert "rack" in str(explained)
     cluster.update(HELLO_PLACEMENT="")
-    cluster.until(lambda: cluster.status("deploy") is Status.COMPLETE)
+    cluster.until(lambda: cluster.status("deploy") is PlanStatus.COMPLETE)
     cluster.end()
 
 
@@ -103,11 +103,11 @@ def test_placement_updated_placement_moves_nothing_that_runs(
     cluster = placed(before, 2)
     tasks, hosts = cluster.ids(), cluster.hosts("hello")
     cluster.update(HELLO_PLACEMENT=after, WORLD_COUNT="1")
-    cluster.until(lambda: cluster.status("deploy") is Status.COMPLETE)
+    cluster.until(lambda: cluster.status("deploy") is PlanStatus.COMPLETE)
     cluster.run(60.0)
     assert cluster.ids() == tasks
     assert cluster.hosts("hello") == hosts
-    cluster.order(od.Verb.POD_REPLACE, "hello-1")
+    cluster.order(od.CommandVerb.POD_REPLACE, "hello-1")
     cluster.until(
         lambda: cluster.ids().get("hello-1-server", "") not in ("", tasks["hello-1-server"])
     )
@@ -128,7 +128,7 @@ def test_region_awareness() -> None:
     assert not asked.tasks()
     # There is no data yet that stays in a region.
     asked.update(service_region="here")
-    asked.until(lambda: asked.status("deploy") is Status.COMPLETE)
+    asked.until(lambda: asked.status("deploy") is PlanStatus.COMPLETE)
     before = asked.ids()
     asked.update(service_region="there")
     (refused,) = asked.plan("deploy").errors
@@ -150,7 +150,7 @@ def test_multiple_ports() -> None:
     assert 1001 <= int(found[1]) <= 1003
     assert int(found[2]) >= 1004
     before = cluster.ids()
-    cluster.order(od.Verb.POD_RESTART, "hello-0")
+    cluster.order(od.CommandVerb.POD_RESTART, "hello-0")
     cluster.until(lambda: len(cluster.ids()) == 1 and cluster.ids() != before)
     assert ports() == found
     cluster.end()
@@ -206,7 +206,7 @@ def test_seccomp() -> None:
 
     assert asked() == 2 * [{"unconfined": True}]
     cluster.update(SECCOMP_PROFILE="strict.json")
-    cluster.until(lambda: cluster.status("deploy") is Status.COMPLETE)
+    cluster.until(lambda: cluster.status("deploy") is PlanStatus.COMPLETE)
     assert asked() == 2 * [{"profile_name": "strict.json"}]
     cluster.end()
 

@@ -1,7 +1,7 @@
 """Plans: how services are deployed and updated, and what operators start themselves."""
 
-from holdfast.core import orders as od
-from holdfast.core.records.plan import Status
+from holdfast.core import operator_commands as od
+from holdfast.core.records.plan import PlanStatus
 from tests.simulation.conformance.cluster import Cluster
 
 
@@ -9,34 +9,34 @@ def test_canary_strategy() -> None:
     """Nothing starts before the operator says so, phase by phase; so also at every update."""
     cluster = Cluster("canary", HELLO_COUNT="3", WORLD_COUNT="3")
     cluster.run(60.0)
-    assert cluster.status("deploy") is Status.WAITING
+    assert cluster.status("deploy") is PlanStatus.WAITING
     assert not cluster.tasks()
     # The plan as a whole is not what is held back.
-    cluster.order(od.Verb.PLAN_CONTINUE, "deploy")
+    cluster.order(od.CommandVerb.PLAN_CONTINUE, "deploy")
     cluster.run(60.0)
     assert not cluster.tasks()
-    cluster.order(od.Verb.PLAN_CONTINUE, "deploy", "hello-deploy")
+    cluster.order(od.CommandVerb.PLAN_CONTINUE, "deploy", "hello-deploy")
     cluster.until(lambda: sorted(cluster.tasks()) == ["hello-0-server"])
     cluster.run(60.0)
     assert sorted(cluster.tasks()) == ["hello-0-server"]
-    cluster.order(od.Verb.PLAN_CONTINUE, "deploy", "hello-deploy")
-    cluster.until(lambda: cluster.phase("deploy", "hello-deploy").status is Status.COMPLETE)
+    cluster.order(od.CommandVerb.PLAN_CONTINUE, "deploy", "hello-deploy")
+    cluster.until(lambda: cluster.phase("deploy", "hello-deploy").status is PlanStatus.COMPLETE)
     assert len(cluster.tasks()) == 3
     for _ in range(2):
-        cluster.order(od.Verb.PLAN_CONTINUE, "deploy", "world-deploy")
-    cluster.until(lambda: cluster.status("deploy") is Status.COMPLETE)
+        cluster.order(od.CommandVerb.PLAN_CONTINUE, "deploy", "world-deploy")
+    cluster.until(lambda: cluster.status("deploy") is PlanStatus.COMPLETE)
     before = cluster.ids()
     cluster.update(HELLO_COUNT="3", WORLD_COUNT="3", HELLO_CPUS="0.4")
     cluster.run(60.0)
     assert cluster.ids() == before
     for phase in 2 * ("hello-deploy", "world-deploy"):
-        cluster.order(od.Verb.PLAN_CONTINUE, "deploy", phase)
-    cluster.until(lambda: cluster.status("deploy") is Status.COMPLETE)
+        cluster.order(od.CommandVerb.PLAN_CONTINUE, "deploy", phase)
+    cluster.until(lambda: cluster.status("deploy") is PlanStatus.COMPLETE)
     assert not set(cluster.ids().values()) & set(before.values())
     cluster.update(HELLO_COUNT="4", WORLD_COUNT="3", HELLO_CPUS="0.4")
     cluster.run(60.0)
     assert "hello-3-server" not in cluster.tasks()
-    cluster.order(od.Verb.PLAN_CONTINUE, "deploy", "hello-deploy")
+    cluster.order(od.CommandVerb.PLAN_CONTINUE, "deploy", "hello-deploy")
     cluster.until(lambda: "hello-3-server" in cluster.tasks())
     cluster.end()
 
@@ -73,10 +73,10 @@ def test_goal_states() -> None:
         *("hello-0-finish", "hello-0-once", "world-0-server"),
     ]
     cluster.update(HELLO_MEM="160")
-    cluster.until(lambda: cluster.status("deploy") is Status.COMPLETE)
+    cluster.until(lambda: cluster.status("deploy") is PlanStatus.COMPLETE)
     assert cluster.launched()[3:] == ["world-0-server"]
     cluster.update(SLEEP_DURATION="10")
-    cluster.until(lambda: cluster.status("deploy") is Status.COMPLETE)
+    cluster.until(lambda: cluster.status("deploy") is PlanStatus.COMPLETE)
     assert sorted(cluster.launched()[4:]) == ["hello-0-finish", "world-0-server"]
 
 
@@ -88,7 +88,7 @@ def test_multistep_plan() -> None:
         assert order.index(f"{pod}-first") < order.index(f"{pod}-second")
     before = cluster.ids()
     cluster.update(HELLO_CPUS="0.4")
-    cluster.until(lambda: cluster.status("deploy") is Status.COMPLETE)
+    cluster.until(lambda: cluster.status("deploy") is PlanStatus.COMPLETE)
     assert sorted(before) == sorted(cluster.ids())
     assert not set(before.values()) & set(cluster.ids().values())
     cluster.end()
@@ -100,9 +100,9 @@ def test_parallel_plans() -> None:
     assert not any("extra" in name for name in cluster.launched())
     plans = [f"manual-{letter}" for letter in "abc"]
     for plan in plans:
-        cluster.world.order(od.Verb.PLAN_START, plan)
+        cluster.world.order(od.CommandVerb.PLAN_START, plan)
     cluster.until(lambda: sum("extra" in name for name in cluster.tasks()) == 3, 30.0)
-    cluster.until(lambda: all(cluster.status(plan) is Status.COMPLETE for plan in plans))
+    cluster.until(lambda: all(cluster.status(plan) is PlanStatus.COMPLETE for plan in plans))
     for pod in ("custom-a-0", "custom-b-0", "custom-c-0"):
         recorded = {task.name: task.id for task in cluster.pod(pod).tasks}
         assert recorded["server"] == cluster.ids()[f"{pod}-server"]
@@ -116,9 +116,9 @@ def test_sidecar() -> None:
     servers = {name: id_ for name, id_ in cluster.ids().items() if name.endswith("-server")}
     for word in ("one", "two"):
         cluster.order(
-            od.Verb.PLAN_START, "sidecar-parameterized", parameters={"PLAN_PARAMETER": word}
+            od.CommandVerb.PLAN_START, "sidecar-parameterized", parameters={"PLAN_PARAMETER": word}
         )
-        cluster.until(lambda: cluster.status("sidecar-parameterized") is Status.COMPLETE)
+        cluster.until(lambda: cluster.status("sidecar-parameterized") is PlanStatus.COMPLETE)
         agents = {
             host for pod in ("hello-0", "hello-1") for host in (cluster.agent_of(f"{pod}-server"),)
         }
@@ -128,16 +128,16 @@ def test_sidecar() -> None:
         ]
         assert {task.environment["PLAN_PARAMETER"] for task in last} == {word}
     # One that fails is tried again by its plan alone: recovery does not take it up.
-    cluster.order(od.Verb.PLAN_START, "sidecar-toxic")
+    cluster.order(od.CommandVerb.PLAN_START, "sidecar-toxic")
     cluster.until(lambda: cluster.launched().count("hello-0-toxic") >= 2)
     assert not cluster.plan("recovery").phases
-    assert cluster.status("deploy") is Status.COMPLETE
-    cluster.order(od.Verb.PLAN_STOP, "sidecar-toxic")
+    assert cluster.status("deploy") is PlanStatus.COMPLETE
+    cluster.order(od.CommandVerb.PLAN_STOP, "sidecar-toxic")
     assert {n: i for n, i in cluster.ids().items() if n.endswith("-server")} == servers
     cluster.update(SLEEP_DURATION="2000")
-    cluster.until(lambda: cluster.status("deploy") is Status.COMPLETE)
-    cluster.order(od.Verb.PLAN_START, "sidecar")
-    cluster.until(lambda: cluster.status("sidecar") is Status.COMPLETE)
+    cluster.until(lambda: cluster.status("deploy") is PlanStatus.COMPLETE)
+    cluster.order(od.CommandVerb.PLAN_START, "sidecar")
+    cluster.until(lambda: cluster.status("sidecar") is PlanStatus.COMPLETE)
     cluster.end()
 
 
@@ -151,7 +151,7 @@ def test_update_plan() -> None:
     def done() -> bool:
         nonlocal fewest
         fewest = min(fewest, len(cluster.tasks()))
-        return cluster.status("deploy") is Status.COMPLETE
+        return cluster.status("deploy") is PlanStatus.COMPLETE
 
     cluster.until(done)
     assert fewest >= 2
@@ -178,9 +178,9 @@ def test_taskcfg() -> None:
     """Settings for all tasks and for those of a pod repair what lacked them."""
     needs = {"server": "needs GREETING"}
     cluster = Cluster("taskcfg", needs)
-    cluster.until(lambda: cluster.status("deploy") is Status.DELAYED)
+    cluster.until(lambda: cluster.status("deploy") is PlanStatus.DELAYED)
     cluster.update(TASKCFG_ALL_GREETING="hello", TASKCFG_BIG_WORLD_NOUN="world")
-    cluster.until(lambda: cluster.status("deploy") is Status.COMPLETE)
+    cluster.until(lambda: cluster.status("deploy") is PlanStatus.COMPLETE)
     hello, world = cluster.tasks()["hello-0-server"], cluster.tasks()["big-world-0-server"]
     assert hello.environment["GREETING"] == world.environment["GREETING"] == "hello"
     assert "NOUN" not in hello.environment

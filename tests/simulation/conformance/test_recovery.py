@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core import orders as od
-from holdfast.core.records.plan import Status
+from holdfast.core import operator_commands as od
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.reservations import Volume
 from tests.simulation.conformance.cluster import Cluster
 from tests.unstamped import unstamped
@@ -19,32 +19,36 @@ def test_backoff() -> None:
     Once its step is forced, recovery is what tries.
     """
     cluster = Cluster("crash-loop", {"server": "needs MENDED"})
-    seen: list[Status | None] = []
+    seen: list[PlanStatus | None] = []
 
     def turned_often() -> bool:
         status = cluster.status("deploy")
         if not seen or seen[-1] is not status:
             seen.append(status)
-        return seen.count(Status.DELAYED) >= 3
+        return seen.count(PlanStatus.DELAYED) >= 3
 
     cluster.until(turned_often)
     assert cluster.launched().count("hello-0-server") >= 3
     # It is the only thing to do, one instance after the other: nothing is asked of the agents.
     cluster.until(
         lambda: (
-            cluster.status("deploy") is Status.DELAYED and cluster.world.master.allocator.suppressed
+            cluster.status("deploy") is PlanStatus.DELAYED
+            and cluster.world.master.allocator.suppressed
         )
     )
     step = cluster.plan("deploy").phases[0].steps[0]
     cluster.order(
-        od.Verb.PLAN_FORCE_COMPLETE, "deploy", cluster.plan("deploy").phases[0].name, step.name
+        od.CommandVerb.PLAN_FORCE_COMPLETE,
+        "deploy",
+        cluster.plan("deploy").phases[0].name,
+        step.name,
     )
-    assert cluster.plan("deploy").phases[0].steps[0].status is Status.COMPLETE
+    assert cluster.plan("deploy").phases[0].steps[0].status is PlanStatus.COMPLETE
     launches = cluster.launched().count("hello-0-server")
     cluster.until(lambda: cluster.launched().count("hello-0-server") > launches, 1200.0)
     assert [s.pod for phase in cluster.plan("recovery").phases for s in phase.steps] == ["hello-0"]
     cluster.update(TASKCFG_ALL_MENDED="yes")
-    cluster.until(lambda: cluster.status("deploy") is Status.COMPLETE)
+    cluster.until(lambda: cluster.status("deploy") is PlanStatus.COMPLETE)
     cluster.end()
 
 
@@ -52,7 +56,7 @@ def test_fast_failure() -> None:
     """A task that is to finish and cannot is told of, and tried again."""
     cluster = Cluster("fast-failure", {"broken": "needs MENDED"})
     cluster.until(lambda: cluster.launched().count("hello-0-broken") >= 2)
-    cluster.until(lambda: cluster.status("deploy") is Status.DELAYED)
+    cluster.until(lambda: cluster.status("deploy") is PlanStatus.DELAYED)
     assert "broken failed" in cluster.plan("deploy").phases[0].steps[0].message
 
 
@@ -83,8 +87,8 @@ def test_executor_volumes() -> None:
     assert other is not None
     assert [volume.path for volume in held.volumes] == ["shared"]
     assert [volume.path for volume in other.volumes] == ["first", "second"]
-    cluster.order(od.Verb.PLAN_START, "sidecar")
-    cluster.until(lambda: cluster.status("sidecar") is Status.COMPLETE)
+    cluster.order(od.CommandVerb.PLAN_START, "sidecar")
+    cluster.until(lambda: cluster.status("sidecar") is PlanStatus.COMPLETE)
     assert cluster.launched().count("hello-0-sidecar") == 1
     assert unstamped(cluster.pod("hello-0").reservation) == unstamped(replace(held, used=True))
     cluster.end()
@@ -111,7 +115,7 @@ def test_external_volumes(after: str) -> None:
     agent.remove()
     cluster.run(300.0)
     assert "hello-1-server" not in cluster.tasks()
-    cluster.order(od.Verb.POD_REPLACE, "hello-1", stopped=("hello-1",))
+    cluster.order(od.CommandVerb.POD_REPLACE, "hello-1", stopped=("hello-1",))
     cluster.until(lambda: "hello-1-server" in cluster.tasks())
     assert cluster.hosts("hello")[1] != host
     assert names() == [named]
@@ -124,7 +128,7 @@ RECOVERING = 120.0
 def test_zzzrecovery_pod_restart() -> None:
     cluster = Cluster("svc").deployed()
     before, hosts = cluster.ids(), cluster.hosts("hello")
-    cluster.order(od.Verb.POD_RESTART, "hello-0")
+    cluster.order(od.CommandVerb.POD_RESTART, "hello-0")
     cluster.until(
         lambda: cluster.ids().get("hello-0-server", "") not in ("", before["hello-0-server"])
     )
@@ -137,7 +141,7 @@ def test_zzzrecovery_pod_replace() -> None:
     cluster = Cluster("svc").deployed()
     before = cluster.ids()
     volumes = {volume.id for volume in _reserved(cluster, "world-0")}
-    cluster.order(od.Verb.POD_REPLACE, "world-0")
+    cluster.order(od.CommandVerb.POD_REPLACE, "world-0")
     cluster.until(
         lambda: cluster.ids().get("world-0-server", "") not in ("", before["world-0-server"])
     )
@@ -216,9 +220,9 @@ def test_zzzrecovery_update_while_an_agent_is_away() -> None:
     cluster.update(HELLO_CPUS="0.4", DEPLOY_STRATEGY="parallel")
     cluster.run(200.0)
     assert cluster.hosts("hello") == hosts
-    assert cluster.status("deploy") is not Status.COMPLETE
+    assert cluster.status("deploy") is not PlanStatus.COMPLETE
     agent.join(reset=True)
-    cluster.until(lambda: cluster.status("deploy") is Status.COMPLETE, 1200.0)
+    cluster.until(lambda: cluster.status("deploy") is PlanStatus.COMPLETE, 1200.0)
     assert cluster.hosts("hello") == hosts
     assert cluster.ids()["hello-1-server"] != before["hello-1-server"]
     cluster.end()
@@ -231,7 +235,7 @@ def test_zzzrecovery_shut_down_host() -> None:
     agent.remove()
     cluster.run(400.0)
     assert "world-1-server" not in cluster.tasks()
-    cluster.order(od.Verb.POD_REPLACE, "world-1")
+    cluster.order(od.CommandVerb.POD_REPLACE, "world-1")
     cluster.until(lambda: "world-1-server" in cluster.tasks())
     assert cluster.hosts("world")[1] != agent.hostname
     cluster.end()

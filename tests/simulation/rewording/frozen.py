@@ -5,11 +5,11 @@ from dataclasses import asdict
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.records.load import stored_target
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.mesos.messages import MasterInfo, TaskState, TaskStatus
 from holdfast.mesos.parse import parse_offers, parse_task_status
 from holdfast.service.hosted import split_path
@@ -91,5 +91,7 @@ def decide(name, rewrite):
         decisions += [repr(_decision(each)) for each in effects if not isinstance(each, ef.Log)]
         decisions.append(repr(sorted(alerts(scheduler.view(now)).items())))
     views = scheduler.view(now).services.values()
-    drained = [pod for view in views for pod, v in view.verdicts.items() if v.cause == "drained"]
+    drained = [
+        pod for view in views for pod, v in view.recovery_decisions.items() if v.cause == "drained"
+    ]
     return {"calls": decisions, "drained": drained}

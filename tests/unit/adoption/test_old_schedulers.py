@@ -13,8 +13,8 @@ from holdfast.adoption.dcos_commons import DcosCommons, read_service
 from holdfast.adoption.errors import NoAnswer
 from holdfast.adoption.marathon import Marathon, read_app
 from holdfast.adoption.protobuf import Message
-from holdfast.adoption.surveyor import Surveyor, why_no_source
-from holdfast.core.effects import AskOldScheduler, Deed
+from holdfast.adoption.surveyor import Surveyor, why_invalid_source
+from holdfast.core.effects import AskOldScheduler, OldSchedulerAction
 from holdfast.core.records.adoption import OldScheduler
 from holdfast.core.records.survey import OldInstance, OldService
 from holdfast.http_session import Answer
@@ -39,7 +39,7 @@ def as_json(value):
 def look(source, zookeeper=None, marathons=()):
     """Return what the core hears of the old scheduler."""
     surveyor = Surveyor(Access(), Access(), lambda: None, lambda _hosts: zookeeper, marathons)
-    return surveyor.answer(AskOldScheduler("1", "db", source, (), Deed())).survey.old
+    return surveyor.answer(AskOldScheduler("1", "db", source, (), OldSchedulerAction())).survey.old
 
 
 # dcos-commons -------------------------------------------------------------------------------------
@@ -172,7 +172,7 @@ def test_the_fence_is_set_after_the_lock_was_deleted():
 
     client = Mock(create=create, exists=lambda path: path in there or None)
     client.make_path = lambda *given: FailFastClient.make_path(client, *given)
-    DcosCommons(client, "/dcos-service-db", Mock()).act(Deed(fence=True))
+    DcosCommons(client, "/dcos-service-db", Mock()).act(OldSchedulerAction(fence=True))
     assert "/dcos-service-db/lock/leases/holdfast" in there
 
 
@@ -306,7 +306,7 @@ def test_a_kill_overrules_only_a_deployment_that_stops_nothing(
     app = MARATHON[state] | {"deployments": deployments}
     ask = Mock(return_value=Answer(200, {}, as_json({"app": app})))
     monkeypatch.setattr(marathon, "ask", ask)
-    Marathon("http://127.0.0.1:1/v2/apps/db", Access()).act(Deed(kill=("task",)))
+    Marathon("http://127.0.0.1:1/v2/apps/db", Access()).act(OldSchedulerAction(kill=("task",)))
     sent = ask.call_args.args[1:3]
     assert sent == ("DELETE", f"http://127.0.0.1:1/v2/apps/db/tasks/task?{query}")
 
@@ -392,7 +392,7 @@ def test_the_token_goes_only_to_a_configured_marathon(monkeypatch, base, gets_it
     ],
 )
 def test_which_urls_are_sources(url, words):
-    why = why_no_source(url) or ""
+    why = why_invalid_source(url) or ""
     assert words in why
     assert bool(why) == bool(words)
 

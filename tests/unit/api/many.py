@@ -4,7 +4,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 
 from holdfast.core import effects as ef
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.view import FrameworkView
 from holdfast.engine.event_log import EventLog
@@ -32,7 +32,7 @@ class ManySource:
         )
         self.events = self._one.events
         self.offers_timer = self._one.offers_timer
-        self.given: list[od.Order] = []
+        self.given: list[od.AnyCommand] = []
 
     def events_of(self, service: str) -> EventLog:
         assert service == SERVICE.name
@@ -42,7 +42,7 @@ class ManySource:
         assert command.service == SERVICE.name
         return self._one.command(command)
 
-    def order(self, make: Callable[[str], od.Order]) -> "Future[ef.Reply]":
+    def order(self, make: Callable[[str], od.AnyCommand]) -> "Future[ef.Reply]":
         self.given.append(make("id"))
         future: Future[ef.Reply] = Future()
         future.set_result(reply_with(200, {"message": "added"}))

@@ -6,22 +6,28 @@ from dataclasses import replace
 
 from immutables import Map
 
-from holdfast.core.evidence.history import History, Point
-from holdfast.core.evidence.known import Evidence
-from holdfast.core.evidence.volumes import Measured
+from holdfast.core.evidence.history import UsageHistory, UsagePoint
+from holdfast.core.evidence.service_evidence import Evidence
+from holdfast.core.evidence.volumes import VolumeMeasurement
 from holdfast.core.plans.explain import Explanation
-from holdfast.core.records.backups import BackupRecord, Trial
-from holdfast.core.records.causes import reported
+from holdfast.core.records.backup_runs import (
+    BackupResult,
+    BackupRun,
+    BackupRunLog,
+    InstanceResults,
+    ResultCode,
+)
+from holdfast.core.records.backups import BackupRecord, RestoreTestResult
+from holdfast.core.records.causes import plain_cause
 from holdfast.core.records.failures import FailureKind, LastFailure
-from holdfast.core.records.plan import Phase, Plan, Status, Step
+from holdfast.core.records.plan import Phase, Plan, PlanStatus, Step
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.runs import InstanceResults, Result, ResultCode, Run, RunLog
 from holdfast.core.records.task_records import Task
-from holdfast.core.recovery.decision import Choice, RecoveryDecision
+from holdfast.core.recovery.decision import RecoveryChoice, RecoveryDecision
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.roles.status import RoleStatus
-from holdfast.core.tasks.progress import Report
-from holdfast.core.view import Link, View
+from holdfast.core.tasks.progress import ProgressReport
+from holdfast.core.view import MesosLink, View
 from holdfast.mesos.agents import Usage
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.sandbox import Output, OutputWanted
@@ -61,9 +67,9 @@ def _service(count: int) -> ServiceSpec:
     return replace(SERVICE, name="etcd", pods=(replace(SERVICE.pods[0], count=count),))
 
 
-def _steps(statuses: dict[int, tuple[Status, str]], count: int) -> Iterator[Step]:
+def _steps(statuses: dict[int, tuple[PlanStatus, str]], count: int) -> Iterator[Step]:
     for index in range(count):
-        status, message = statuses.get(index, (Status.COMPLETE, ""))
+        status, message = statuses.get(index, (PlanStatus.COMPLETE, ""))
         name = f"etcd-{index}"
         yield Step(f"{name}:[member]", name, (MEMBER.name,), status, message)
 
@@ -72,15 +78,19 @@ def _measured(view: View, used: dict[int, tuple[float, float]]) -> View:
     """Each of these members' volumes has grown from the one size to the other in five hours."""
     known = {}
     for index, (first, last) in used.items():
-        history = History()
+        history = UsageHistory()
         for step in range(61):
             size = first + (last - first) * (step / 60) ** 2
-            history = history.with_point(Point(view.at - 300 * (60 - step), size, 20480.0))
-        known[_volume(index)] = Measured(view.at, view.at, counted=view.at, history=history)
+            history = history.with_point(
+                UsagePoint(view.taken_at - 300 * (60 - step), size, 20480.0)
+            )
+        known[_volume(index)] = VolumeMeasurement(
+            view.taken_at, view.taken_at, counted_at=view.taken_at, history=history
+        )
     return replace(
         view,
-        used={_volume(n): VolumeUse(last, 51200.0, 20480.0) for n, (_, last) in used.items()},
-        evidence=Evidence(view.at, Map(known)),
+        volume_use={_volume(n): VolumeUse(last, 51200.0, 20480.0) for n, (_, last) in used.items()},
+        evidence=Evidence(view.taken_at, Map(known)),
     )
 
 
@@ -97,20 +107,24 @@ def healthy() -> View:
         endpoints=(EndpointSpec("primary", "etcd", port="client", role=RoleCheck("http://db/")),),
         clients=(ClientSpec("etcdctl", "etcd", "member", "etcdctl"),),
     )
-    result = Result(1, ResultCode.MADE, 1, made, made, ended=made + 40, backup_id="1a2b3c4d")
-    run = Run(1, "ann", False, made, 3, made + 40, ResultCode.LEFT)
+    result = BackupResult(1, ResultCode.MADE, 1, made, made, ended=made + 40, backup_id="1a2b3c4d")
+    run = BackupRun(1, "ann", False, made, 3, made + 40, ResultCode.LEFT)
     view = replace(
         all_well(),
-        at=now,
-        begun=now - 60,
-        link=Link(now - 60),
+        taken_at=now,
+        core_started_at=now - 60,
+        mesos_link=MesosLink(now - 60),
         service=spec,
         configs={"config-1": spec},
         pods={f"etcd-{n}": _placed(n) for n in range(3)},
         plans=(*all_well().plans, Plan(plan, Strategy.SERIAL, ())),
-        roles={"primary": RoleStatus("etcd-1")},
-        backups={plan: BackupRecord(plan, made, {"etcd-0": made}, {"etcd-0": Trial(made + 600)})},
-        runs={plan: RunLog(plan, made, (run,))},
+        endpoint_roles={"primary": RoleStatus("etcd-1")},
+        backup_records={
+            plan: BackupRecord(
+                plan, made, {"etcd-0": made}, {"etcd-0": RestoreTestResult(made + 600)}
+            )
+        },
+        backup_runs={plan: BackupRunLog(plan, made, (run,))},
         results={(plan, "etcd-0"): InstanceResults(plan, "etcd-0", (result,), result, result)},
     )
     return _measured(view, {n: (150.0, 180.0 + 10 * n) for n in range(3)})
@@ -119,11 +133,15 @@ def healthy() -> View:
 def filling() -> View:
     """No task fails, but a volume is nearly full. A backup is under way."""
     view = healthy()
-    dump = task(name="backup-nightly", id="dump-1", launched=view.at - 30)
+    dump = task(name="backup-nightly", id="dump-1", launched_at=view.taken_at - 30)
     return replace(
         _measured(view, {0: (150.0, 180.0), 1: (150.0, 480.0), 2: (150.0, 200.0)}),
         pods={**view.pods, "etcd-0": _placed(0, task(), dump)},
-        progress={dump.id: Report(Progress("save", 60_000_000, 180_000_000, 2e6, 0.0), view.at)},
+        task_progress={
+            dump.id: ProgressReport(
+                Progress("save", 60_000_000, 180_000_000, 2e6, 0.0), view.taken_at
+            )
+        },
     )
 
 
@@ -134,24 +152,27 @@ def troubled() -> View:
     text = f"exit code 1: {PANIC}"
     crash = f"member failed 6 times in a row (last: {text}) and is retried after a pause"
     failed = LastFailure(FailureKind.CRASHED, text, now - 20, 6, now - 200)
-    crashed = task(TaskState.FAILED, message=reported(text), ready=False, failed=failed)
+    crashed = task(TaskState.FAILED, message=plain_cause(text), ready=False, last_failure=failed)
     lost = task(
-        TaskState.UNREACHABLE, message=reported("agent unreachable"), since=now - 700, ready=False
+        TaskState.UNREACHABLE,
+        message=plain_cause("agent unreachable"),
+        since=now - 700,
+        ready=False,
     )
     pods = {f"etcd-{n}": _placed(n) for n in range(8)}
     pods["etcd-4"] = _placed(4, crashed)
-    pods["etcd-2"] = _placed(2, task(failed=replace(failed, at=now - 5000, times=1)))
+    pods["etcd-2"] = _placed(2, task(last_failure=replace(failed, at=now - 5000, times=1)))
     pods["etcd-6"] = _placed(6, lost)
     steps = {
-        4: (Status.DELAYED, crash),
-        8: (Status.PENDING, "it waits until an offer fits"),
+        4: (PlanStatus.DELAYED, crash),
+        8: (PlanStatus.PENDING, "it waits until an offer fits"),
     }
     deploy = Phase("etcd", Strategy.SERIAL, tuple(_steps(steps, 9)))
-    backup = Phase("snapshot", Strategy.SERIAL, tuple(_steps({0: (Status.PENDING, "")}, 1)))
+    backup = Phase("snapshot", Strategy.SERIAL, tuple(_steps({0: (PlanStatus.PENDING, "")}, 1)))
     view = well()
     return replace(
         view,
-        at=now,
+        taken_at=now,
         service=spec,
         configs={"config-1": spec},
         pods=pods,
@@ -167,24 +188,24 @@ def troubled() -> View:
                 {f"10.0.{n}.9": "cpus: needs 0.5, has 0.1" for n in range(3)},
             ),
         },
-        verdicts={
-            "etcd-4": RecoveryDecision("etcd-4", Choice.WAIT, crash, now - 200),
+        recovery_decisions={
+            "etcd-4": RecoveryDecision("etcd-4", RecoveryChoice.WAIT, crash, now - 200),
             "etcd-6": RecoveryDecision(
                 "etcd-6",
-                Choice.ASK,
+                RecoveryChoice.ASK,
                 "agent 10.0.0.3 is unreachable, and may come back with its data",
                 now - 700,
                 cause=FailureCause.UNREACHABLE,
             ),
         },
-        away=view.away.set("agent-7", now - 700),
+        unreachable_agents=view.unreachable_agents.set("agent-7", now - 700),
     )
 
 
 def large(count: int = 1000) -> View:
     """All members run but for one in a hundred."""
     spec = _service(count)
-    failed = task(TaskState.FAILED, message=reported("exit code 1"), ready=False)
+    failed = task(TaskState.FAILED, message=plain_cause("exit code 1"), ready=False)
     pods = {f"etcd-{n}": _placed(n, *([failed] if n % 100 == 0 else [])) for n in range(count)}
     down = [f"etcd-{n}" for n in range(0, count, 100)]
     why = "server failed 3 times in a row: exit code 1"
@@ -196,7 +217,9 @@ def large(count: int = 1000) -> View:
         pods=pods,
         plans=(Plan("deploy", Strategy.SERIAL, (deploy,)), Plan("recovery", Strategy.PARALLEL, ())),
         explanations={name: Explanation(why, {}) for name in down},
-        verdicts={name: RecoveryDecision(name, Choice.WAIT, why, NOW) for name in down},
+        recovery_decisions={
+            name: RecoveryDecision(name, RecoveryChoice.WAIT, why, NOW) for name in down
+        },
     )
 
 
@@ -223,6 +246,6 @@ class ShownAgents(ListedAgents):
         for id_, host, zone in [*places, ("spare", "10.0.0.9", "a")]:
             domain = {"fault_domain": {"region": {"name": "here"}, "zone": {"name": zone}}}
             info = {"id": {"value": id_}, "hostname": host, "domain": domain}
-            known += [] if id_ in view.away else [listed(0, agent_info=info)]
+            known += [] if id_ in view.unreachable_agents else [listed(0, agent_info=info)]
         super().__init__(*known)
         self._output, self._used = output, usage

@@ -6,22 +6,22 @@ from dataclasses import replace
 from typing import Any
 
 from holdfast.core import effects as ef
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.framework.view import FrameworkView
-from holdfast.core.instances.replace import BY_ORDER
+from holdfast.core.instances.replace import REPLACED_BY_OPERATOR
 from holdfast.core.launch.executor_release import release_labels
-from holdfast.core.orders import DefineService, Order, Verb
+from holdfast.core.operator_commands import AnyCommand, CommandVerb, DefineService
 from holdfast.core.plans.explain import Explanation
 from holdfast.core.records.causes import DRAINED
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.plan import Phase, Plan, Status, Step
+from holdfast.core.records.plan import Phase, Plan, PlanStatus, Step
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired
 from holdfast.core.records.reservations import Port, Reservation, Volume
-from holdfast.core.records.task_records import Certified, Task
-from holdfast.core.shortage import Signer, Stage
-from holdfast.core.view import Link, View
+from holdfast.core.records.task_records import Task, TaskCertificates
+from holdfast.core.shortage import RotationStage, Signer
+from holdfast.core.view import MesosLink, View
 from holdfast.core.volumes.quarantined import Quarantined
-from holdfast.engine.event_log import EventLog, Kind
+from holdfast.engine.event_log import EventLog, EventLogKind
 from holdfast.engine.timer import Timer
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.operations import as_labels
@@ -97,8 +97,8 @@ def task(state: TaskState = TaskState.RUNNING, **changes: Any) -> Task:
             state=state,
             ready=True,
             since=NOW,
-            launched=NOW - 5,
-            reached="config-1",
+            launched_at=NOW - 5,
+            goal_reached_under="config-1",
         ),
         **changes,
     )
@@ -116,30 +116,32 @@ def pod(index: int, *tasks: Task, **changes: Any) -> Pod:
                 "executor_id": {"value": f"executor-{index}"},
                 "labels": as_labels(release_labels()),
             },
-            deployed="config-1",
+            deployed_config_id="config-1",
         ),
         **changes,
     )
 
 
-def plan(name: str, *statuses: Status, errors: tuple[str, ...] = ()) -> Plan:
+def plan(name: str, *statuses: PlanStatus, errors: tuple[str, ...] = ()) -> Plan:
     steps = tuple(step(index, status) for index, status in enumerate(statuses))
     return Plan(name, Strategy.SERIAL, (Phase("etcd", Strategy.SERIAL, steps),), errors)
 
 
-def step(index: int, status: Status, *, held: bool = False) -> Step:
+def step(index: int, status: PlanStatus, *, held: bool = False) -> Step:
     reason = "why" if index else ""
     return Step(f"etcd-{index}:[member]", f"etcd-{index}", ("member",), status, reason, held)
 
 
 def canary(*released: int, interrupted: bool = False) -> Plan:
     """A deploy plan of three steps; those not released wait for an operator."""
-    steps = tuple(step(n, Status.PENDING, held=n not in released) for n in range(2))
-    phase = Phase("etcd", Strategy.SERIAL_CANARY, (*steps, step(2, Status.PENDING)), interrupted)
+    steps = tuple(step(n, PlanStatus.PENDING, held=n not in released) for n in range(2))
+    phase = Phase(
+        "etcd", Strategy.SERIAL_CANARY, (*steps, step(2, PlanStatus.PENDING)), interrupted
+    )
     return Plan("deploy", Strategy.SERIAL, (phase,))
 
 
-def backup(status: Status = Status.PENDING, *, interrupted: bool = True) -> Plan:
+def backup(status: PlanStatus = PlanStatus.PENDING, *, interrupted: bool = True) -> Plan:
     """A plan of the operator's own, not started unless told otherwise."""
     phase = Phase("snapshot", Strategy.SERIAL, (step(0, status),))
     return Plan("backup", Strategy.SERIAL, (phase,), (), interrupted)
@@ -148,9 +150,9 @@ def backup(status: Status = Status.PENDING, *, interrupted: bool = True) -> Plan
 def well() -> View:
     """Two members run; the third waits for an offer. One volume is retired, one quarantined."""
     return View(
-        at=NOW + 60,
-        begun=NOW,
-        link=Link(NOW),
+        taken_at=NOW + 60,
+        core_started_at=NOW,
+        mesos_link=MesosLink(NOW),
         service=SERVICE,
         target_id="config-1",
         configs={"config-1": SERVICE},
@@ -162,11 +164,11 @@ def well() -> View:
             "retired-1": Retired(
                 "retired-1",
                 replace(pod(1), reservation=reservation(7, "volume-old"), tasks=()),
-                BY_ORDER,
+                REPLACED_BY_OPERATOR,
                 NOW - 100,
             )
         },
-        intents={},
+        destroy_intents={},
         quarantined={
             "volume-lost": Quarantined(
                 "volume-lost",
@@ -182,11 +184,11 @@ def well() -> View:
             ),
         },
         plans=(
-            plan("deploy", Status.COMPLETE, Status.COMPLETE, Status.PENDING),
+            plan("deploy", PlanStatus.COMPLETE, PlanStatus.COMPLETE, PlanStatus.PENDING),
             Plan("recovery", Strategy.PARALLEL, ()),
             backup(),
         ),
-        orders={"recovery": PlanOverrides("recovery")},
+        plan_overrides={"recovery": PlanOverrides("recovery")},
         explanations={
             "etcd-2": Explanation(
                 "it waits until an offer fits",
@@ -194,10 +196,10 @@ def well() -> View:
             )
         },
         counters={"offers.received": 7, "task_status.task_running": 2, "operation.launch": 2},
-        files={"VERSION": "layoutVersion=-63"},
-        deployed="config-0",
+        stored_files={"VERSION": "layoutVersion=-63"},
+        deployed_config_id="config-0",
         updating=True,
-        used={"volume-0": VolumeUse(200.0, 51200.0, 20480.0)},
+        volume_use={"volume-0": VolumeUse(200.0, 51200.0, 20480.0)},
     )
 
 
@@ -209,7 +211,7 @@ def all_well() -> View:
         pods={**view.pods, "etcd-2": pod(2)},
         retired={},
         quarantined={},
-        plans=(plan("deploy", *3 * [Status.COMPLETE]), view.plans[1]),
+        plans=(plan("deploy", *3 * [PlanStatus.COMPLETE]), view.plans[1]),
         explanations={},
     )
 
@@ -230,21 +232,21 @@ def with_certificates() -> View:
     member = replace(MEMBER, transport_encryption=encryption)
     service = replace(SERVICE, pods=(replace(SERVICE.pods[0], tasks=(member,)),))
     pods = {
-        "etcd-0": pod(0, task(certified=Certified(NOW, "new"))),
-        "etcd-1": pod(1, task(certified=Certified(NOW + 1, "old"))),
+        "etcd-0": pod(0, task(certificates=TaskCertificates(NOW, "new"))),
+        "etcd-1": pod(1, task(certificates=TaskCertificates(NOW + 1, "old"))),
     }
-    signer = Signer("new", NOW + 9, Stage.FORMER)
+    signer = Signer("new", NOW + 9, RotationStage.FORMER)
     return replace(well(), configs={"config-1": service}, pods=pods, signer=signer)
 
 
 def ordered_destroyed(view: View, volume_id: str) -> View:
-    return replace(view, intents={volume_id: DestroyIntent(volume_id, NOW - 10)})
+    return replace(view, destroy_intents={volume_id: DestroyIntent(volume_id, NOW - 10)})
 
 
 class _Update(od.Command):
     """Stands for a `DefineService`."""
 
-    verb = Verb.UPDATE_START
+    verb = CommandVerb.UPDATE_START
 
 
 Reply = Callable[[od.Command], "Future[ef.Reply]"]
@@ -255,7 +257,7 @@ def answered(status: int, **body: str) -> Reply:
 
     def reply(given: od.Command) -> "Future[ef.Reply]":
         future: Future[ef.Reply] = Future()
-        words = " ".join(given.subject())
+        words = " ".join(given.journal_subject())
         future.set_result(reply_with(status, {"message": words, **body}))
         return future
 
@@ -281,10 +283,12 @@ class Source:
         self.offers_timer = Timer()
         self.events = EventLog()
         self.by: list[str] = []
-        self.events.append(Kind.COMMAND, NOW - 20, "stored", by="ann", what="plan x", status=200)
-        self.events.append(Kind.DECISION, NOW - 10, "declined 2 offers")
+        self.events.append(
+            EventLogKind.COMMAND, NOW - 20, "stored", by="ann", what="plan x", status=200
+        )
+        self.events.append(EventLogKind.DECISION, NOW - 10, "declined 2 offers")
 
-    def order(self, make: Callable[[str], Order]) -> "Future[ef.Reply]":
+    def order(self, make: Callable[[str], AnyCommand]) -> "Future[ef.Reply]":
         order = make("id")
         assert isinstance(order, DefineService)
         self.defined.append(order)

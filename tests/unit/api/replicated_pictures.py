@@ -7,11 +7,17 @@ from immutables import Map
 from holdfast.agent.ceph.rules.claim import Claim, Owner
 from holdfast.agent.ceph.rules.faults import Fault
 from holdfast.agent.ceph.rules.state import HostCopy, ImageState, PoolState, Snapshot
-from holdfast.core.evidence.known import Evidence
-from holdfast.core.evidence.volumes import measured_after
-from holdfast.core.instances.replace import BY_ORDER
-from holdfast.core.records.replicated import Left, Replicas, ReplicatedVolume, StorageSeen, Trouble
-from holdfast.core.recovery.decision import Choice, RecoveryDecision
+from holdfast.core.evidence.service_evidence import Evidence
+from holdfast.core.evidence.volumes import measurement_after_report
+from holdfast.core.instances.replace import REPLACED_BY_OPERATOR
+from holdfast.core.records.replicated import (
+    ObservedStorage,
+    Replicas,
+    ReplicatedVolume,
+    StorageFailure,
+    VolumeRetirement,
+)
+from holdfast.core.recovery.decision import RecoveryChoice, RecoveryDecision
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ReplicatedVolumeSpec
@@ -42,7 +48,7 @@ def _pod(index):
         pod,
         reservation=replace(pod.reservation, volumes=()),
         executor={**pod.executor, "container": {"volumes": mounts}},
-        replicated=(f"vol{index}",),
+        replicated_volume_ids=(f"vol{index}",),
     )
 
 
@@ -70,15 +76,15 @@ def healthy(**of_spec):
     images["vol0"] = replace(images["vol0"], snapshots=(Snapshot("first", NOW + 100, 1000),))
     view = replace(
         view,
-        at=AT,
+        taken_at=AT,
         service=service,
         configs={"config-1": service},
         pods={f"etcd-{n}": _pod(n) for n in range(3)},
-        used={},
-        evidence=Evidence(listening=NOW),
+        volume_use={},
+        evidence=Evidence(listening_since=NOW),
         replicas=Replicas(
             Map({f"vol{n}": volume(n) for n in range(3)}),
-            Map(fast=StorageSeen(POOL, Map(images), AT - 5, since=NOW)),
+            Map(fast=ObservedStorage(POOL, Map(images), AT - 5, since=NOW)),
         ),
     )
     for index in range(3):
@@ -89,9 +95,11 @@ def healthy(**of_spec):
 def measured(view, id_="vol0", used=200.0, disk=936.0, **state):
     use = VolumeUse(used, disk, disk - used)
     told = VolumeState(disk=disk, free=use.free, inodes=1000, inodes_free=900)._replace(**state)
-    known = measured_after(None, view.replicas.volumes[id_].size_mb, use, told, view.at - 1)
+    known = measurement_after_report(
+        None, view.replicas.volumes[id_].size_mb, use, told, view.taken_at - 1
+    )
     evidence = replace(view.evidence, volumes=view.evidence.volumes.set(id_, known))
-    return replace(view, evidence=evidence, used={**view.used, id_: use})
+    return replace(view, evidence=evidence, volume_use={**view.volume_use, id_: use})
 
 
 def with_storage(view, **changes):
@@ -100,7 +108,9 @@ def with_storage(view, **changes):
 
 
 def with_pool(view, *began, **changes):
-    return with_storage(view, pool=replace(POOL, **changes), began=Map(dict.fromkeys(began, NOW)))
+    return with_storage(
+        view, pool=replace(POOL, **changes), bad_states_since=Map(dict.fromkeys(began, NOW))
+    )
 
 
 def with_image(view, id_, found):
@@ -113,21 +123,23 @@ def with_volume(view, record):
 
 
 def away(view, seconds=100.0, fault=Fault.UNREACHABLE):
-    trouble = Trouble(fault, "timed out", AT - seconds)
-    return with_storage(view, trouble=trouble, at=AT - seconds - 1)
+    trouble = StorageFailure(fault, "timed out", AT - seconds)
+    return with_storage(view, failure=trouble, at=AT - seconds - 1)
 
 
 def with_unused(view):
     """etcd-0 has left `old`, and `theirs` is of another installation."""
-    view = with_volume(view, volume(0, id="old", epoch=1, left=Left(BY_ORDER, NOW)))
+    view = with_volume(
+        view, volume(0, id="old", epoch=1, left=VolumeRetirement(REPLACED_BY_OPERATOR, NOW))
+    )
     view = with_image(view, "old", image(0, epoch=1, clients=()))
     return with_image(view, "theirs", image(7, framework="other"))
 
 
-def lost(view, choice=Choice.FAILOVER, name="etcd-0"):
+def lost(view, choice=RecoveryChoice.FAILOVER, name="etcd-0"):
     """Its agent is unreachable. With FAILOVER that is due in 40 seconds."""
     pod = replace(view.pods[name], tasks=(pictures.task(TaskState.UNREACHABLE),))
-    deadline = AT + 40 if choice is Choice.FAILOVER else None
+    deadline = AT + 40 if choice is RecoveryChoice.FAILOVER else None
     why = f"agent {pod.reservation.hostname} is unreachable"
     decision = RecoveryDecision(
         name, choice, why, AT - 20, deadline, FailureCause.UNREACHABLE, True
@@ -135,7 +147,7 @@ def lost(view, choice=Choice.FAILOVER, name="etcd-0"):
     return replace(
         view,
         pods={**view.pods, name: pod},
-        verdicts={**view.verdicts, name: decision},
-        away=view.away.set(pod.reservation.agent_id, AT - 20),
-        upkeep=replace(view.upkeep, down={**view.upkeep.down, name: False}),
+        recovery_decisions={**view.recovery_decisions, name: decision},
+        unreachable_agents=view.unreachable_agents.set(pod.reservation.agent_id, AT - 20),
+        maintenance=replace(view.maintenance, down={**view.maintenance.down, name: False}),
     )

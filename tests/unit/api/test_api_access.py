@@ -31,7 +31,7 @@ from holdfast.api.auth.credentials_file import BadCredentials, CredentialsFile
 from holdfast.api.auth.passwords import PasswordChecks
 from holdfast.api.page import CallerBody
 from holdfast.api.server.server import AddressError, ApiServer
-from holdfast.engine.event_log import Kind
+from holdfast.engine.event_log import EventLogKind
 from holdfast_cli.client.connection import authorization
 from holdfast_cli.main import main
 from tests.unit.api.pictures import Source
@@ -330,7 +330,7 @@ def test_a_refusal_is_journalled_without_what_was_given(client: TestClient, sour
         (f"POST {RESTART}", "anonymous at testclient", 401),
         (f"POST {RESTART}", "ann at testclient", 401),
     ]
-    assert "hunter2" not in str(source.events.after(0, list(Kind)))
+    assert "hunter2" not in str(source.events.after(0, list(EventLogKind)))
 
 
 # -- the file ---------------------------------------------------------------------------------

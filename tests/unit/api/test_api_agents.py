@@ -11,10 +11,10 @@ from immutables import Map
 from holdfast.api.routes import hosts
 from holdfast.api.routes.agents import _without
 from holdfast.core.conditions.vitals import Vitals
-from holdfast.core.disruption.outage import Loss, Outage
+from holdfast.core.disruption.outage import LossKind, Outage
 from holdfast.core.plans.explain import Explanation
-from holdfast.core.records.maintenance import Answered, Cordon, Window
-from holdfast.core.view import Link, Upkeep
+from holdfast.core.records.maintenance import Cordon, InverseOfferAnswer, MaintenanceWindow
+from holdfast.core.view import MaintenanceState, MesosLink
 from holdfast.service.extra_model import ClientSpec
 from tests.unit.api.agents import ListedAgents, listed
 from tests.unit.api.many import ManySource
@@ -56,7 +56,7 @@ def test_an_agent_that_offers_nothing_has_no_room():
 
 
 def test_without_the_master_the_records_answer():
-    http = client(replace(well(), away=Map({"agent-2": NOW})))
+    http = client(replace(well(), unreachable_agents=Map({"agent-2": NOW})))
     assert "not connected" in http.get("/v1/agents").json()["master_error"]
     found = by_host(http)
     assert (found["host-1"]["state"], found["host-2"]["state"]) == ("unknown", "unreachable")
@@ -83,9 +83,11 @@ def test_one_host():
 
 
 def test_maintenance():
-    answers = {"agent-2": Answered(Window("agent-2", NOW, None), "host-2", "too many")}
+    answers = {
+        "agent-2": InverseOfferAnswer(MaintenanceWindow("agent-2", NOW, None), "host-2", "too many")
+    }
     cordons = {host: Cordon(host, NOW) for host in ("host-1", "host-7")}
-    found = by_host(client(replace(well(), upkeep=Upkeep(cordons, answers))))
+    found = by_host(client(replace(well(), maintenance=MaintenanceState(cordons, answers))))
     kinds = [found[f"host-{n}"]["maintenance"] for n in (1, 2, 7, 9)]
     assert kinds == ["stopping", "refused", "stopped", None]
 
@@ -104,11 +106,13 @@ def test_the_check_says_the_same_also_for_many_services():
 
 def test_only_the_services_that_would_be_down_are_named_as_down():
     def losing(*loss):
-        return SimpleNamespace(among=lambda _: {}, without=lambda _: [Outage(*loss)])
+        return SimpleNamespace(
+            serving_among=lambda _: {}, outages_without=lambda _: [Outage(*loss)]
+        )
 
     serving = {
-        "etcd": losing(Loss.LEADER, False, "etcd-1 leads"),
-        "pg": losing(Loss.LAST_INSTANCE, True, "pg-0 is alone"),
+        "etcd": losing(LossKind.LEADER, False, "etcd-1 leads"),
+        "pg": losing(LossKind.LAST_INSTANCE, True, "pg-0 is alone"),
     }
     found = _without(serving, {"etcd": [], "pg": []}, ["pg: pg-0 is moving"])
     assert found["text"] == (
@@ -138,9 +142,9 @@ def test_a_misspelt_host_is_named_and_gets_no_batch():
     assert (plan["misspelt"], plan["batches"][0]["hosts"]) == (wrong, ["host-4", "host-1"])
 
 
-@pytest.mark.parametrize("doubt", [{"unready": ["etcd-0"]}, {"overdue": {"etcd-0": NOW}}])
+@pytest.mark.parametrize("doubt", [{"unready": ["etcd-0"]}, {"overdue_reports": {"etcd-0": NOW}}])
 def test_an_instance_that_is_not_ready_or_not_heard_of_does_not_count_as_serving(doubt):
-    http = client(replace(well(), upkeep=Upkeep(**doubt)))
+    http = client(replace(well(), maintenance=MaintenanceState(**doubt)))
     found = by_host(http)
     assert [found[f"host-{n}"]["without_it"]["service_down"] for n in (1, 2)] == [False, True]
     assert http.get("/v1/maintenance/check?hosts=host-2").json()["service_down"] is True
@@ -162,10 +166,10 @@ def test_explain_names_agents_that_make_no_offers_to_an_instance_without_a_place
     ("changes", "vitals", "code"),
     [
         ({"connected": False}, {}, "mesos-disconnected"),
-        ({"link": Link(awaits_master=True)}, {}, "tasks-unconfirmed"),
-        ({}, {"store_lost": NOW}, "zookeeper-lost"),
+        ({"mesos_link": MesosLink(awaits_master=True)}, {}, "tasks-unconfirmed"),
+        ({}, {"zookeeper_lost_since": NOW}, "zookeeper-lost"),
         ({}, {"now": NOW + 3600}, "scheduler-stalled"),
-        ({}, {"now": NOW, "behind_since": NOW - 4}, "the scheduler is behind"),
+        ({}, {"now": NOW, "lagging_since": NOW - 4}, "the scheduler is behind"),
     ],
 )
 def test_nothing_is_safe_while_the_scheduler_learns_nothing(changes, vitals, code, monkeypatch):

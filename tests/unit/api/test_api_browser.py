@@ -190,7 +190,7 @@ def test_a_text_is_no_script_of_other_sites(
     api: Api, site: WebServer, source: Source, tmp_path: Path
 ) -> None:
     """Much that is no JavaScript is read as such, and what it sets can be seen."""
-    source.view = replace(source.view, files={"VERSION": "layoutVersion=63"})
+    source.view = replace(source.view, stored_files={"VERSION": "layoutVersion=63"})
     site.pages = {
         "/": f"<script src={api.url}/v1/state/files/VERSION></script>"
         "<script>fetch('/seen?' + window.layoutVersion)</script>".encode()

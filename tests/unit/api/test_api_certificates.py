@@ -2,7 +2,7 @@
 
 from fastapi.testclient import TestClient
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from tests.unit.api.pictures import NOW, Source, answered, with_certificates
 from tests.unit.api.serving import client_of
 

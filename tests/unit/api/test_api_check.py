@@ -7,7 +7,7 @@ import pytest
 from fastapi.testclient import TestClient
 from starlette.types import ASGIApp
 
-from holdfast.core.orders import DefineService
+from holdfast.core.operator_commands import DefineService
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
 from tests.unit.api.many import PATH, YAML, ManySource

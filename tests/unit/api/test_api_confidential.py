@@ -141,7 +141,7 @@ def test_a_secret_given_to_a_plan_is_told_by_nobody(
     assert "DB_PASSWORD" in client.get("/v1/events?kind=command").text, "the name is journalled"
     assert "plan start backup" in log.getvalue()
     assert SECRET not in log.getvalue()
-    assert SECRET not in repr([engine.view.services["db"].orders, info["executor"]])
+    assert SECRET not in repr([engine.view.services["db"].plan_overrides, info["executor"]])
     stored = {path: raw for path, raw in world.store.records.items() if SECRET.encode() in raw}
     assert set(stored) == {"db:plans/backup"}
 

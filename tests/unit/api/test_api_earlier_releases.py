@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.records.plan import Status
-from holdfast.core.recovery.decision import Choice, RecoveryDecision
+from holdfast.core.records.plan import PlanStatus
+from holdfast.core.recovery.decision import RecoveryChoice, RecoveryDecision
 from holdfast.core.recovery.failure import FailureCause
 from tests.unit.api.pictures import NOW, SERVICE, Source, plan, well
 from tests.unit.api.serving import client_of
@@ -22,10 +22,10 @@ OTHERS = [
 def lost(*names):
     """Return a view in which the agents of these instances are unreachable."""
     asked = {
-        n: RecoveryDecision(n, Choice.ASK, "away", NOW, cause=FailureCause.UNREACHABLE)
+        n: RecoveryDecision(n, RecoveryChoice.ASK, "away", NOW, cause=FailureCause.UNREACHABLE)
         for n in names
     }
-    return replace(well(), verdicts=asked)
+    return replace(well(), recovery_decisions=asked)
 
 
 def states(body):
@@ -61,7 +61,7 @@ def test_other_clients_get_the_keys_of_dcos_commons(headers):
 
 
 def test_a_program_for_0_2_0_with_the_same_headers_loses_nothing():
-    view = replace(well(), at=NOW + 60, plans=(plan("recovery", Status.COMPLETE),))
+    view = replace(well(), taken_at=NOW + 60, plans=(plan("recovery", PlanStatus.COMPLETE),))
     api = client_of(Source(view))
     assert api.get("/v1/plans/recovery", headers=EARLIER).json()["phases"] != []
 

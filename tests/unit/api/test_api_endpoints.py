@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.core.instances.replace import RESTARTED
+from holdfast.core.instances.replace import RESTARTED_BY_OPERATOR
 from holdfast.core.records.pods import Pod
 from holdfast.discovery.leader_watch import Undecided
 from holdfast.mesos.messages import TaskState
@@ -68,7 +68,7 @@ def test_clients_keep_the_last_address_until_the_leader_is_known(path: str) -> N
 
 def test_an_instance_leaves_before_it_is_stopped() -> None:
     """The view with `stopping` is there before the kill is sent: see the engine's cycle."""
-    stopping = replace(task(TaskState.RUNNING), stopping=RESTARTED)
+    stopping = replace(task(TaskState.RUNNING), stop_cause=RESTARTED_BY_OPERATOR)
     api = client("etcd-0", {"etcd-0": pod(0, stopping), "etcd-1": pod(1)})
     assert api.get("/v1/endpoints/primary").json()["address"] == []
     assert api.get("/v1/endpoints/peer").json()["address"] == ["10.0.0.2:2380"]

@@ -12,8 +12,8 @@ from fastapi.testclient import TestClient
 
 from holdfast.api.answers import MessageBody
 from holdfast.api.routes.events import STREAMS, DecisionBody, EventsBody
-from holdfast.core import orders as od
-from holdfast.engine.event_log import KEPT, EventLog, Kind
+from holdfast.core import operator_commands as od
+from holdfast.engine.event_log import KEPT, EventLog, EventLogKind
 from holdfast.engine.loop import Engine
 from holdfast.state.memory import MemoryStore
 from tests.commands import status_of
@@ -27,7 +27,7 @@ from tests.unit.core.world import scheduler_of
 def filled(number: int) -> EventLog:
     log = EventLog()
     for index in range(number):
-        kind = Kind.DECISION if index % 2 else Kind.COMMAND
+        kind = EventLogKind.DECISION if index % 2 else EventLogKind.COMMAND
         log.append(kind, NOW, f"event {index}")
     return log
 
@@ -85,17 +85,17 @@ def test_a_wrong_choice_is_refused(client: TestClient, query: str) -> None:
 
 
 def test_ids_grow_also_when_the_clock_stands_still() -> None:
-    events = filled(5).after(0, list(Kind))
+    events = filled(5).after(0, list(EventLogKind))
     assert [event.id for event in events] == [int(NOW * 1000) + n for n in range(5)]
 
 
 def test_each_kind_has_its_own_room() -> None:
     log = filled(2)
-    for number in range(KEPT[Kind.REFUSED] + 5):
-        log.append(Kind.REFUSED, NOW, f"refused {number}")
-    kinds = [event.kind for event in log.after(0, list(Kind))]
-    assert kinds.count(Kind.REFUSED) == KEPT[Kind.REFUSED]
-    assert kinds.count(Kind.COMMAND) == kinds.count(Kind.DECISION) == 1
+    for number in range(KEPT[EventLogKind.REFUSED] + 5):
+        log.append(EventLogKind.REFUSED, NOW, f"refused {number}")
+    kinds = [event.kind for event in log.after(0, list(EventLogKind))]
+    assert kinds.count(EventLogKind.REFUSED) == KEPT[EventLogKind.REFUSED]
+    assert kinds.count(EventLogKind.COMMAND) == kinds.count(EventLogKind.DECISION) == 1
 
 
 def test_the_engine_tells_of_commands_once_they_are_stored_and_of_those_before() -> None:
@@ -115,10 +115,12 @@ def test_the_engine_tells_of_commands_once_they_are_stored_and_of_those_before()
     assert batch is not None
     first.cycle(batch)
     assert status_of(future.result(0)) == 200
-    told = [each.events_of(SERVICE.name).after(0, [Kind.COMMAND]) for each in (first, engine())]
+    told = [
+        each.events_of(SERVICE.name).after(0, [EventLogKind.COMMAND]) for each in (first, engine())
+    ]
     for events in told:
         assert [(e.by, e.what, e.status) for e in events] == [("ann", "state refresh records", 200)]
-    assert first.events.after(0, [Kind.DECISION])
+    assert first.events.after(0, [EventLogKind.DECISION])
 
 
 # -- the stream, over a real connection -------------------------------------------------------
@@ -147,7 +149,7 @@ def test_the_stream_tells_what_happens_next(url: str, source: Source) -> None:
     with requests.get(f"{url}/v1/events/stream", stream=True, timeout=20) as response:
         assert response.headers["content-type"].startswith("text/event-stream")
         threading.Thread(
-            target=source.events.append, args=(Kind.DECISION, NOW, "news"), daemon=True
+            target=source.events.append, args=(EventLogKind.DECISION, NOW, "news"), daemon=True
         ).start()
         (event,) = read(response, 1)
     assert (event["text"], event["under"]) == ("news", "decision")
@@ -155,7 +157,7 @@ def test_the_stream_tells_what_happens_next(url: str, source: Source) -> None:
 
 
 def test_the_stream_goes_on_after_the_last_event_seen(url: str, source: Source) -> None:
-    first, second = source.events.after(0, list(Kind))
+    first, second = source.events.after(0, list(EventLogKind))
     headers = {"last-event-id": str(first.id)}
     with requests.get(
         f"{url}/v1/events/stream", stream=True, timeout=20, headers=headers

@@ -7,11 +7,11 @@ import pytest
 from fastapi.testclient import TestClient
 
 from holdfast.api.routes.health import health
-from holdfast.core import orders as od
-from holdfast.core.records.causes import reported
+from holdfast.core import operator_commands as od
+from holdfast.core.records.causes import plain_cause
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.plan import Phase, Plan, Status, Step
-from holdfast.core.recovery.decision import Choice, RecoveryDecision
+from holdfast.core.records.plan import Phase, Plan, PlanStatus, Step
+from holdfast.core.recovery.decision import RecoveryChoice, RecoveryDecision
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import View
 from holdfast.core.volumes.proposed import ProposedGrowth
@@ -40,11 +40,11 @@ def failed() -> View:
     reason = "agent host-1 is unreachable"
     verdicts = {
         "etcd-0": RecoveryDecision(
-            "etcd-0", Choice.ASK, reason, NOW - 5, cause=FailureCause.UNREACHABLE
+            "etcd-0", RecoveryChoice.ASK, reason, NOW - 5, cause=FailureCause.UNREACHABLE
         ),
-        "etcd-1": RecoveryDecision("etcd-1", Choice.REPLACE, reason, NOW - 5, NOW + 100),
+        "etcd-1": RecoveryDecision("etcd-1", RecoveryChoice.REPLACE, reason, NOW - 5, NOW + 100),
     }
-    return replace(well(), verdicts=verdicts, disaster="2 of 3 were lost")
+    return replace(well(), recovery_decisions=verdicts, disaster="2 of 3 were lost")
 
 
 def test_failures_and_what_becomes_of_them() -> None:
@@ -77,10 +77,14 @@ def test_a_disaster_is_for_the_operator() -> None:
 
 def test_a_deployment_that_fails_again_and_again_is_not_called_well() -> None:
     first = task(
-        TaskState.FAILED, ready=False, reached=None, failures=1, message=reported("exit code 1")
+        TaskState.FAILED,
+        ready=False,
+        goal_reached_under=None,
+        failure_count=1,
+        message=plain_cause("exit code 1"),
     )
     for failures, status in ((1, 202), (2, 208)):
-        pods = {**well().pods, "etcd-0": pod(0, replace(first, failures=failures))}
+        pods = {**well().pods, "etcd-0": pod(0, replace(first, failure_count=failures))}
         answer = client(Source(replace(well(), pods=pods))).get("/v1/health")
         assert answer.status_code == status
     assert "etcd-0: member failed 2 times in a row (last: exit code 1)" in answer.json()["message"]
@@ -93,7 +97,7 @@ def test_without_failures_nothing_is_said() -> None:
 
 def test_what_would_mend_it() -> None:
     paused = {"recovery": PlanOverrides("recovery", interrupted=True)}
-    body = client(Source(replace(failed(), orders=paused))).get("/v1/recover").json()
+    body = client(Source(replace(failed(), plan_overrides=paused))).get("/v1/recover").json()
     assert [each["action"] for each in body["actions"]] == [
         "plan continue recovery",
         "pod replace etcd-0",
@@ -116,14 +120,14 @@ def test_what_no_order_mends_is_told_all_the_same() -> None:
     assert list(waiting(failed())) == ["etcd-2"]
     # A task that crashes again and again, beside one that runs.
     pair = (task(), task(TaskState.FAILED, name="helper", id="h"))
-    step = Step("etcd-0:[helper]", "etcd-0", ("helper",), Status.DELAYED, "it waits 300 s")
+    step = Step("etcd-0:[helper]", "etcd-0", ("helper",), PlanStatus.DELAYED, "it waits 300 s")
     delayed = Plan("recovery", Strategy.PARALLEL, (Phase("x", Strategy.PARALLEL, (step,)),))
     view = all_well()
     limping = replace(view, pods={**view.pods, "etcd-0": pod(0, *pair)}, plans=(delayed,))
     assert waiting(limping) == {
         "recovery": ("DELAYED", "etcd-0:[helper]: it waits 300 s"),
     }
-    erring = replace(view, plans=(plan("deploy", Status.PENDING, errors=("no such pod",)),))
+    erring = replace(view, plans=(plan("deploy", PlanStatus.PENDING, errors=("no such pod",)),))
     assert waiting(erring) == {"deploy": ("ERROR", "no such pod")}
     # A plan of the operator's own that nobody started waits for nobody.
     assert waiting(replace(view, plans=(backup(),))) == {}
@@ -131,9 +135,9 @@ def test_what_no_order_mends_is_told_all_the_same() -> None:
 
 def test_health_tells_what_recovery_waits_for() -> None:
     why = "agent host-1 is unreachable. When that is back, etcd-0 restarts there"
-    verdict = RecoveryDecision("etcd-0", Choice.WAIT, why, NOW)
-    recovery = plan("recovery", Status.PENDING)
-    view = replace(all_well(), plans=(recovery,), verdicts={"etcd-0": verdict})
+    verdict = RecoveryDecision("etcd-0", RecoveryChoice.WAIT, why, NOW)
+    recovery = plan("recovery", PlanStatus.PENDING)
+    view = replace(all_well(), plans=(recovery,), recovery_decisions={"etcd-0": verdict})
     code, body = health(view)
     assert (code, body["message"]) == (203, f"in progress: recovery. etcd-0: wait in place: {why}")
 
@@ -141,10 +145,10 @@ def test_health_tells_what_recovery_waits_for() -> None:
 def test_what_becomes_of_agents_marked_gone_is_told() -> None:
     why = "agent host-1 was marked gone"
     verdict = RecoveryDecision(
-        "etcd-0", Choice.REPLACE, why, NOW, NOW, cause=FailureCause.MARKED_GONE
+        "etcd-0", RecoveryChoice.REPLACE, why, NOW, NOW, cause=FailureCause.MARKED_GONE
     )
     pods = {**all_well().pods, "etcd-0": pod(0, task(TaskState.GONE_BY_OPERATOR))}
-    view = replace(all_well(), pods=pods, verdicts={"etcd-0": verdict})
+    view = replace(all_well(), pods=pods, recovery_decisions={"etcd-0": verdict})
     assert waiting(view)["etcd-0"][1] == why
 
 
@@ -216,7 +220,7 @@ def test_a_size_can_have_a_unit() -> None:
 def test_a_volume_that_may_grow_waits_for_an_operator() -> None:
     why = "volume data of etcd-0 uses 500 of 512 MB"
     growth = ProposedGrowth("etcd-0", "data", 768, why)
-    api = client(Source(replace(all_well(), growth=(growth,))))
+    api = client(Source(replace(all_well(), proposed_growth=(growth,))))
     (action,) = api.get("/v1/recover").json()["actions"]
     assert action == {"action": "volumes grow etcd-0 768 --path data", "why": why}
     assert api.get("/v1/health").status_code == 207

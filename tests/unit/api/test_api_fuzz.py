@@ -9,7 +9,7 @@ import pytest
 from fastapi.testclient import TestClient
 from hypothesis import HealthCheck, settings
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.mesos.inventory import Inventory
 from holdfast.mesos.room import Room
 from tests.collecting import some

@@ -8,16 +8,16 @@ from fastapi.testclient import TestClient
 
 from holdfast.api.auth.credentials import digest_of
 from holdfast.api.auth.credentials_file import CredentialsFile
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from tests.unit.api.many import ManySource
 from tests.unit.api.pictures import Source, framework, plan, well
 from tests.unit.api.serving import client_of, multi_app
 
 PRIVATE = "a line of a task"
 VIEWS = {
-    "error": replace(well(), plans=(plan("deploy", Status.ERROR, errors=(PRIVATE,)),)),
+    "error": replace(well(), plans=(plan("deploy", PlanStatus.ERROR, errors=(PRIVATE,)),)),
     "disaster": replace(well(), disaster=PRIVATE),
-    "note": replace(well(), notes=(PRIVATE,)),
+    "note": replace(well(), operator_notes=(PRIVATE,)),
 }
 READER = {"authorization": "Bearer reader"}
 

@@ -5,20 +5,20 @@ from dataclasses import replace
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.core.orders import Verb
-from holdfast.core.records.maintenance import Answered, Cordon, Window
-from holdfast.core.view import Upkeep, View
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.maintenance import Cordon, InverseOfferAnswer, MaintenanceWindow
+from holdfast.core.view import MaintenanceState, View
 from tests.unit.api.pictures import NOW, Source, drained, well
 from tests.unit.api.serving import client_of
 
 
 def upkept(down: tuple[str, ...] = ()) -> View:
-    window = Window("agent-2", NOW, NOW + 60.0)
+    window = MaintenanceWindow("agent-2", NOW, NOW + 60.0)
     return replace(
         well(),
-        upkeep=Upkeep(
+        maintenance=MaintenanceState(
             {"host-1": Cordon("host-1", NOW), "elsewhere": Cordon("elsewhere", NOW)},
-            {"agent-2": Answered(window, "host-2", "too many")},
+            {"agent-2": InverseOfferAnswer(window, "host-2", "too many")},
             dict.fromkeys(down, False),
         ),
     )
@@ -67,9 +67,10 @@ def test_hosts_must_be_named(path: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("path", "verb"), [("start", Verb.MAINTENANCE_START), ("end", Verb.MAINTENANCE_END)]
+    ("path", "verb"),
+    [("start", CommandVerb.MAINTENANCE_START), ("end", CommandVerb.MAINTENANCE_END)],
 )
-def test_orders_name_the_host(path: str, verb: Verb) -> None:
+def test_orders_name_the_host(path: str, verb: CommandVerb) -> None:
     source = Source(upkept())
     api = client_of(source)
     assert api.post(f"/v1/maintenance/host-1/{path}").status_code == 200

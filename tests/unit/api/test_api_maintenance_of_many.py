@@ -7,22 +7,24 @@ from dataclasses import replace
 from fastapi.testclient import TestClient
 
 from holdfast.core import effects as ef
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.framework.view import FrameworkView
-from holdfast.core.orders import Verb
-from holdfast.core.records.maintenance import Answered, Cordon, Window
-from holdfast.core.view import Upkeep, View
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.maintenance import Cordon, InverseOfferAnswer, MaintenanceWindow
+from holdfast.core.view import MaintenanceState, View
 from tests.commands import reply_with
 from tests.unit.api.many import ManySource
 from tests.unit.api.pictures import NOW, well
 from tests.unit.api.serving import multi_app
 
-Given = tuple[Verb, str, str]
+Given = tuple[CommandVerb, str, str]
 
 
-def named(name: str, upkeep: Upkeep | None = None) -> View:
+def named(name: str, upkeep: MaintenanceState | None = None) -> View:
     view = well()
-    return replace(view, service=replace(view.service, name=name), upkeep=upkeep or Upkeep())
+    return replace(
+        view, service=replace(view.service, name=name), maintenance=upkeep or MaintenanceState()
+    )
 
 
 def client(
@@ -49,7 +51,7 @@ def test_hosts_are_safe_when_they_are_for_every_service() -> None:
     assert body["safe"] is True
     assert body["pods"] == ["one: etcd-0", "two: etcd-0"]
     assert body["unknown"] == ["elsewhere"]
-    broken = named("two", Upkeep(down={"etcd-2": False}))
+    broken = named("two", MaintenanceState(down={"etcd-2": False}))
     body = client({"one": named("one"), "two": broken})[0]
     found = body.get("/v1/maintenance/check?hosts=host-1").json()
     assert found["safe"] is False
@@ -76,17 +78,17 @@ def test_hosts_are_serviced_in_an_order_that_every_service_allows() -> None:
     assert body["batches"][1]["pods"] == ["one: etcd-1"]
     assert body["waits_for"] == []
     assert body["never"] == {}
-    broken = named("one", Upkeep(down={"etcd-2": False}))
+    broken = named("one", MaintenanceState(down={"etcd-2": False}))
     waits = client({"two": both_free, "one": broken})[0].get(path).json()
     assert waits["waits_for"] == ["one: etcd-2"]
     assert client({"one": broken})[0].get("/v1/maintenance/plan").status_code == 400
 
 
 def test_hosts_in_maintenance_have_what_each_service_has_there() -> None:
-    window = Window("agent-2", NOW, None)
-    answers = {"agent-2": Answered(window, "host-2", "too many")}
-    upkeep = Upkeep({"host-1": Cordon("host-1", NOW)}, answers)
-    later = Upkeep({"host-1": Cordon("host-1", NOW + 5), "host-0": Cordon("host-0", NOW)})
+    window = MaintenanceWindow("agent-2", NOW, None)
+    answers = {"agent-2": InverseOfferAnswer(window, "host-2", "too many")}
+    upkeep = MaintenanceState({"host-1": Cordon("host-1", NOW)}, answers)
+    later = MaintenanceState({"host-1": Cordon("host-1", NOW + 5), "host-0": Cordon("host-0", NOW)})
     http, _ = client({"one": named("one", upkeep), "two": named("two", later)})
     body = http.get("/v1/maintenance").json()
     assert [(host["host"], host["since"], host["pods"]) for host in body["hosts"]] == [
@@ -106,7 +108,7 @@ def test_orders_go_to_every_service_and_are_told_for_all() -> None:
         "two: maintenance start host-1",
     ]
     assert http.post("/v1/maintenance/host-1/end").status_code == 200
-    assert given[2:] == [(Verb.MAINTENANCE_END, "host-1", name) for name in both]
+    assert given[2:] == [(CommandVerb.MAINTENANCE_END, "host-1", name) for name in both]
     mixed, _ = client(both, lambda name: 200 if name == "two" else 409)
     assert mixed.post("/v1/maintenance/host-1/start").status_code == 200
     refused, _ = client(both, lambda name: 409)

@@ -10,7 +10,7 @@ from holdfast.api.dcos.codahale import metrics_body
 from holdfast.api.routes.metrics import Metrics
 from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.records.backups import BackupRecord
-from holdfast.core.view import Upkeep, View
+from holdfast.core.view import MaintenanceState, View
 from holdfast.engine.timer import Timer
 from holdfast.service.model import EncryptionType, TransportEncryptionSpec
 from tests.unit.api.pictures import MEMBER, NOW, SERVICE, Source, task, well
@@ -54,7 +54,7 @@ def test_each_service_has_its_samples_under_its_name() -> None:
 
 def test_what_is_down_is_beside_what_may_be() -> None:
     down = "etcd-0", "etcd-2", "etcd-7", "other-0"
-    view = replace(well(), upkeep=Upkeep(down=dict.fromkeys(down, False)))
+    view = replace(well(), maintenance=MaintenanceState(down=dict.fromkeys(down, False)))
     found = samples([named("one", view)])
     labels = (("pod", "etcd"), ("service", "one"))
     assert found["holdfast_pods_down", labels] == 2
@@ -75,7 +75,7 @@ def test_volumes_are_told_in_bytes_with_their_file_system() -> None:
 def test_the_process_is_told_of_without_a_service() -> None:
     assert samples([])["holdfast_store_connected", ()] == 1
     assert ("holdfast_api_certificate_expiry_timestamp_seconds", ()) not in samples([])
-    found = samples([well()], Vitals(store_lost=1.0, api_certificate_ends=NOW))
+    found = samples([well()], Vitals(zookeeper_lost_since=1.0, api_certificate_ends=NOW))
     assert found["holdfast_store_connected", ()] == 0
     assert found["holdfast_api_certificate_expiry_timestamp_seconds", ()] == NOW
     assert found["process_start_time_seconds", ()] > 0
@@ -89,7 +89,7 @@ def test_certificates_of_running_tasks_have_an_end() -> None:
     found = samples([named("one", replace(well(), configs={"config-1": service}))])
     labels = (("pod_instance", "etcd-0"), ("service", "one"), ("task", "member"))
     ends = found["holdfast_certificate_expiry_timestamp_seconds", labels]
-    assert ends == task().launched + 365 * 86400
+    assert ends == task().launched_at + 365 * 86400
     assert not [name for name, _ in samples([well()]) if "certificate" in name]
 
 
@@ -105,7 +105,7 @@ def test_counters_of_many_services_are_added_up() -> None:
 
 def test_an_application_shows_the_vitals_it_is_given() -> None:
     client = TestClient(
-        single_app(Source(), vitals=lambda: Vitals(store_lost=1.0), names=["testserver"])
+        single_app(Source(), vitals=lambda: Vitals(zookeeper_lost_since=1.0), names=["testserver"])
     )
     assert "holdfast_store_connected 0.0" in client.get("/v1/metrics/prometheus").text
 
@@ -113,7 +113,7 @@ def test_an_application_shows_the_vitals_it_is_given() -> None:
 def test_the_time_of_the_last_backup_is_that_of_one_that_exists() -> None:
     made = dict.fromkeys(("db-0", "db-1", "db-2"), 9.0)
     record = BackupRecord("backup-nightly", 1.0, made, left={"db-1": 5.0, "db-2": 0.0})
-    found = samples([replace(well(), backups={record.plan: record})])
+    found = samples([replace(well(), backup_records={record.plan: record})])
     assert {
         dict(labels)["pod_instance"]: value
         for (name, labels), value in found.items()

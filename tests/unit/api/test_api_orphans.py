@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.core.orders import Verb
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.core.records.encryption import Keys, KeyState
 from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.mesos.inventory import Inventory, NoInventory, parse_state
@@ -186,7 +186,7 @@ def test_all_services_of_a_framework_are_asked_about_at_once() -> None:
     answer = client.post("/v1/orphans/apply", json={"names": ["r-old/cpus@agent-7"]})
     assert answer.status_code == 200, answer.text
     assert [(c.verb, c.target) for c in source.commands] == [
-        (Verb.VOLUMES_DESTROY, "r-old/cpus@agent-7")
+        (CommandVerb.VOLUMES_DESTROY, "r-old/cpus@agent-7")
     ]
 
 
@@ -195,8 +195,8 @@ def test_named_ones_become_orders(client: TestClient, source: Source) -> None:
     answer = client.post("/v1/orphans/apply", json={"names": names})
     assert answer.status_code == 200
     assert [(c.verb, c.target) for c in source.commands] == [
-        (Verb.VOLUMES_DESTROY, "r-old/cpus@agent-7"),
-        (Verb.ORPHANS_KILL, "lost"),
+        (CommandVerb.VOLUMES_DESTROY, "r-old/cpus@agent-7"),
+        (CommandVerb.ORPHANS_KILL, "lost"),
     ]
 
 
@@ -214,12 +214,12 @@ def test_what_is_foreign_goes_only_when_its_owner_is_named(
     answer = client.post("/v1/orphans/apply", json={"names": ["v-foreign"], "owner": "f-other"})
     assert answer.status_code == 200
     (given,) = source.commands
-    assert (given.verb, given.target) == (Verb.VOLUMES_DESTROY, "v-foreign")
+    assert (given.verb, given.target) == (CommandVerb.VOLUMES_DESTROY, "v-foreign")
     assert given.owner == "f-other"
 
 
 def test_what_a_former_id_of_the_framework_made_is_no_strangers() -> None:
-    view = replace(VIEW, framework_id="f-new", former_ids=(OURS,))
+    view = replace(VIEW, framework_id="f-new", former_framework_ids=(OURS,))
 
     def ask(roles: Collection[str]) -> Inventory:
         return parse_state(state([reserved("r-old", OURS)], []), frozenset(roles))
@@ -272,8 +272,8 @@ def test_a_volume_that_mesos_says_is_held_is_not_destroyed(holder, status):
     """Unless it is held by the instance that has just left it, which is being stopped."""
     ((id_, left),) = VIEW.retired.items()
     (volume,) = left.reservation.volumes
-    former = replace(left.former, executor={"executor_id": {"value": "leaving"}})
-    source = Source(replace(VIEW, retired={id_: replace(left, former=former)}))
+    former = replace(left.former_record, executor={"executor_id": {"value": "leaving"}})
+    source = Source(replace(VIEW, retired={id_: replace(left, former_record=former)}))
     info = {
         "executor_id": {"value": holder},
         "framework_id": {"value": OURS},

@@ -8,7 +8,7 @@ from fastapi.testclient import TestClient
 
 from holdfast.api.routes import endpoints, explain, health
 from holdfast.core.plans.explain import Explanation
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.unit.api.many import ManySource
 from tests.unit.api.page_views import large
@@ -28,7 +28,7 @@ def waiting(count=30):
         view,
         pods={name: pod for name, pod in view.pods.items() if name not in names},
         explanations={**view.explanations, **dict.fromkeys(names, why)},
-        starting=dict.fromkeys(names, view.at - 600),
+        starting_since=dict.fromkeys(names, view.taken_at - 600),
     )
 
 
@@ -42,7 +42,9 @@ def many(count, unwell):
 def client():
     view = large(500)
     return client_of(
-        Source(replace(view, upkeep=replace(view.upkeep, down=dict.fromkeys(DOWN, False))))
+        Source(
+            replace(view, maintenance=replace(view.maintenance, down=dict.fromkeys(DOWN, False)))
+        )
     )
 
 
@@ -131,7 +133,7 @@ def test_a_huge_explanation_is_sent_in_pieces_with_the_same_bytes(monkeypatch):
 
 
 def test_a_page_has_only_some_notes():
-    client = client_of(Source(replace(all_well(), notes=[f"note {n}" for n in range(50)])))
+    client = client_of(Source(replace(all_well(), operator_notes=[f"note {n}" for n in range(50)])))
     assert len(client.get("/v1/explain").json()["notes"]) == 50
     *some, last = client.get("/v1/explain?limit=5").json()["notes"]
     assert (len(some), last.partition(":")[0]) == (20, "and 30 more notes")
@@ -140,7 +142,7 @@ def test_a_page_has_only_some_notes():
 def test_a_page_of_a_plan_has_the_open_steps_and_counts_all():
     view = large(50)
     (phase,) = view.plans[0].phases
-    steps = (*phase.steps[:-1], replace(phase.steps[-1], status=Status.STARTING))
+    steps = (*phase.steps[:-1], replace(phase.steps[-1], status=PlanStatus.STARTING))
     deploy = replace(view.plans[0], phases=(replace(phase, steps=steps),))
     client = client_of(Source(replace(view, plans=(deploy,))))
     (shown,) = client.get("/v1/plans/deploy?limit=1").json()["phases"]
@@ -175,7 +177,9 @@ def test_metrics_with_a_limit_have_the_fullest_volume():
         for pod in view.pods.values()
     }
     used = {id_: VolumeUse(size, 9000.0, 8000.0) for id_, size in sizes.items()}
-    text = client_of(Source(replace(view, used=used))).get("/v1/metrics/prometheus?limit=1").text
+    text = (
+        client_of(Source(replace(view, volume_use=used))).get("/v1/metrics/prometheus?limit=1").text
+    )
     (line,) = (each for each in text.splitlines() if each.startswith("holdfast_volume_used_bytes"))
     assert 'pod_instance="etcd-1"' in line
 
@@ -196,21 +200,21 @@ def test_names_are_listed_again_only_after_a_change(monkeypatch):
     source = Source(all_well())
     client = client_of(source)
     first = client.get("/v1/names").json()
-    source.view = replace(source.view, at=source.view.at + 1)
+    source.view = replace(source.view, taken_at=source.view.taken_at + 1)
     assert (client.get("/v1/names").json(), len(calls)) == (first, 1)
     source.view = replace(source.view, pods={})
     assert client.get("/v1/names").json() != first
 
 
 def test_a_command_is_answered_while_a_long_answer_is_computed(monkeypatch):
-    begun, may_end, judge = threading.Event(), threading.Event(), health.conditions
+    begun, may_end, judge = threading.Event(), threading.Event(), health.all_conditions
 
     def slow(*arguments):
         begun.set()
         assert may_end.wait(20)
         return judge(*arguments)
 
-    monkeypatch.setattr(health, "conditions", slow)
+    monkeypatch.setattr(health, "all_conditions", slow)
     with TestClient(single_app(Source(), names=("testserver",))) as client:
         reader = threading.Thread(target=client.get, args=["/v1/health"])
         reader.start()

@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.core import orders as od
-from holdfast.core.orders import Verb
+from holdfast.core import operator_commands as od
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from tests.commands import command_for
@@ -28,9 +28,9 @@ def paused(launched: bool, wanted: bool = True) -> View:
     )
 
 
-@pytest.mark.parametrize("verb", [Verb.POD_PAUSE, Verb.POD_RESUME])
+@pytest.mark.parametrize("verb", [CommandVerb.POD_PAUSE, CommandVerb.POD_RESUME])
 @pytest.mark.parametrize("body", ["", "[]", '["member"]', '["etcd-0-member"]'])
-def test_the_answer_names_pod_and_tasks(verb: Verb, body: str) -> None:
+def test_the_answer_names_pod_and_tasks(verb: CommandVerb, body: str) -> None:
     source = Source()
     path = f"/v1/pod/etcd-0/{verb.removeprefix('pod ')}"
     answer = client(source).post(path, content=body)

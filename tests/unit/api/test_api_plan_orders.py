@@ -9,21 +9,21 @@ from fastapi.testclient import TestClient
 from holdfast.api.answers import MessageBody
 from holdfast.api.dcos.plans import PlanBody
 from holdfast.api.routes.plans import PARAMETERS_BYTES
-from holdfast.core import orders as od
-from holdfast.core.orders import Verb
-from holdfast.core.records.plan import Status
+from holdfast.core import operator_commands as od
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.plan import PlanStatus
 from tests.commands import command_for
 from tests.unit.api.pictures import Source, answered, backup, canary, step, well
 from tests.unit.api.serving import client_of
 from tests.unit.api.test_api_routes import checked, with_view
 
 ACTIONS = {
-    "start": Verb.PLAN_START,
-    "stop": Verb.PLAN_STOP,
-    "continue": Verb.PLAN_CONTINUE,
-    "interrupt": Verb.PLAN_INTERRUPT,
-    "forceComplete": Verb.PLAN_FORCE_COMPLETE,
-    "restart": Verb.PLAN_RESTART,
+    "start": CommandVerb.PLAN_START,
+    "stop": CommandVerb.PLAN_STOP,
+    "continue": CommandVerb.PLAN_CONTINUE,
+    "interrupt": CommandVerb.PLAN_INTERRUPT,
+    "forceComplete": CommandVerb.PLAN_FORCE_COMPLETE,
+    "restart": CommandVerb.PLAN_RESTART,
 }
 OF_PHASES = ("continue", "interrupt", "forceComplete", "restart")
 OF_STEPS = ("forceComplete", "restart")
@@ -51,7 +51,7 @@ def refused(client: TestClient, source: Source, code: int, path: str, **more: An
 
 @pytest.mark.parametrize(("action", "verb"), ACTIONS.items())
 def test_an_order_for_a_plan_reaches_the_engine(
-    client: TestClient, source: Source, action: str, verb: Verb
+    client: TestClient, source: Source, action: str, verb: CommandVerb
 ) -> None:
     response = client.post(f"/v1/plans/backup/{action}")
     assert response.status_code == 200
@@ -247,7 +247,7 @@ def test_a_canary_let_go_does_not_wait() -> None:
 
 def test_a_canary_that_is_done_does_not_wait() -> None:
     (phase,) = canary().phases
-    done = replace(phase, steps=(step(0, Status.COMPLETE, held=True), *phase.steps[1:]))
+    done = replace(phase, steps=(step(0, PlanStatus.COMPLETE, held=True), *phase.steps[1:]))
     body = with_view(well(), plans=(replace(canary(), phases=(done,)),)).get("/v1/plans/deploy")
     assert statuses(body.json())[2] == ["COMPLETE", "WAITING", "PENDING"]
 

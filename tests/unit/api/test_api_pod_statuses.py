@@ -11,7 +11,7 @@ from holdfast.api.routes import pod_statuses
 from holdfast.api.routes.pod_bodies import PodsBody, PodStatusesBody, instance_body
 from holdfast.api.routes.pod_statuses import full_statuses, launched_statuses
 from holdfast.core.plans.explain import Explanation
-from holdfast.core.records.causes import reported
+from holdfast.core.records.causes import plain_cause
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from tests.unit.api.pictures import pod, task, well
@@ -38,7 +38,7 @@ def test_it_is_written_as_all_answers_are() -> None:
     assert as_json(body).body == content
     assert body == {
         "service": view.service.name,
-        "at": view.at,
+        "at": view.taken_at,
         "pods": [
             {"name": "etcd", "instances": [instance_body(view, f"etcd-{n}") for n in range(3)]},
             {"name": "old", "instances": [instance_body(view, "old-7")]},
@@ -48,7 +48,7 @@ def test_it_is_written_as_all_answers_are() -> None:
 
 def test_a_text_with_lines_and_quotes_stays_what_it_is() -> None:
     text = 'a "line"\nand another\\n'
-    view = replace(well(), pods={"etcd-0": pod(0, task(message=reported(text)))})
+    view = replace(well(), pods={"etcd-0": pod(0, task(message=plain_cause(text)))})
     first = json.loads(full_statuses().content(view))["pods"][0]["instances"][0]
     assert first["tasks"][0]["message"] == text
 

@@ -10,7 +10,7 @@ import pytest
 import requests
 
 from holdfast.api.auth.credentials_file import CredentialsFile
-from holdfast.core.instances.replace import RESTARTED
+from holdfast.core.instances.replace import RESTARTED_BY_OPERATOR
 from holdfast.daemon.credentials_dir import create
 from holdfast.mesos.messages import TaskState
 from holdfast.service.extra_model import RoleCheck
@@ -26,7 +26,7 @@ FAILED = pod(0, task(TaskState.FAILED))
 
 
 @pytest.mark.parametrize(
-    "down", [FAILED, pod(0, task(stopping=RESTARTED)), replace(pod(0), tasks=())]
+    "down", [FAILED, pod(0, task(stop_cause=RESTARTED_BY_OPERATOR)), replace(pod(0), tasks=())]
 )
 def test_an_advertised_port_is_listed_for_prometheus_but_not_for_clients(down):
     api = client(pods={"etcd-0": down})
@@ -46,7 +46,7 @@ def test_in_a_container_network_the_last_address_stays(monkeypatch, endpoint):
 def test_targets_stay_while_the_command_of_a_role_waits_for_permission(monkeypatch):
     endpoint = replace(PRIMARY, role=RoleCheck(command="true"))
     view = replace(well(), service=replace(SERVICE, endpoints=(endpoint,)), pods={"etcd-0": FAILED})
-    monkeypatch.setattr(type(view.policy), "allows", lambda *_: False)
+    monkeypatch.setattr(type(view.admission_policy), "allows", lambda *_: False)
     api = client_of(Source(view))
     (group,) = api.get("/v1/endpoints/primary?format=prometheus").json()
     assert group["labels"]["__meta_holdfast_leader"] == "false"

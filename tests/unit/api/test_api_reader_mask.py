@@ -23,7 +23,7 @@ from holdfast.api.masking.known_secrets import KnownSecrets
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework.config import framework_of
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.engine.timer import Timer
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service import redact

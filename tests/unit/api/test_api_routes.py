@@ -22,10 +22,10 @@ from holdfast.api.routes.pods import CommandBody
 from holdfast.api.routes.volume_bodies import VolumeBody
 from holdfast.api.routes.volumes import QuarantinedBody
 from holdfast.core import effects as ef
-from holdfast.core import orders as od
-from holdfast.core.instances.replace import BY_ORDER, RESTARTED
-from holdfast.core.orders import Verb
-from holdfast.core.records.plan import Phase, Plan, Status, Step
+from holdfast.core import operator_commands as od
+from holdfast.core.instances.replace import REPLACED_BY_OPERATOR, RESTARTED_BY_OPERATOR
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.plan import Phase, Plan, PlanStatus, Step
 from holdfast.core.records.pods import Pod, Predecessor, Retired
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
@@ -50,7 +50,7 @@ from tests.unit.api.pictures import (
 from tests.unit.api.serving import client_of
 
 RECOVERY = Plan("recovery", Strategy.PARALLEL, ())
-DONE = (plan("deploy", *[Status.COMPLETE] * 3), RECOVERY)
+DONE = (plan("deploy", *[PlanStatus.COMPLETE] * 3), RECOVERY)
 
 
 @pytest.fixture
@@ -103,9 +103,9 @@ def test_plan_ids_are_uuids_of_the_names_alone(client: TestClient) -> None:
 @pytest.mark.parametrize(
     ("shown", "code"),
     [
-        (plan("deploy", Status.COMPLETE), 200),
-        (plan("deploy", Status.DELAYED), 202),
-        (plan("deploy", Status.COMPLETE, errors=("user: cannot change",)), 417),
+        (plan("deploy", PlanStatus.COMPLETE), 200),
+        (plan("deploy", PlanStatus.DELAYED), 202),
+        (plan("deploy", PlanStatus.COMPLETE, errors=("user: cannot change",)), 417),
     ],
 )
 def test_the_code_of_a_plan_tells_its_state(shown: Plan, code: int) -> None:
@@ -180,8 +180,10 @@ def test_one_instance_is_told_as_in_the_list(client: TestClient) -> None:
 
 
 def test_what_is_being_replaced_is_told_as_it_was() -> None:
-    former = Retired("retired-2", pod(1, task(TaskState.KILLED)), BY_ORDER, NOW)
-    anew = Pod("etcd", 1, replaced=Predecessor("10.0.0.2", "host-2"), deployed="config-1")
+    former = Retired("retired-2", pod(1, task(TaskState.KILLED)), REPLACED_BY_OPERATOR, NOW)
+    anew = Pod(
+        "etcd", 1, predecessor=Predecessor("10.0.0.2", "host-2"), deployed_config_id="config-1"
+    )
     view = replace(
         well(),
         pods={**well().pods, "etcd-1": anew},
@@ -226,10 +228,13 @@ def test_pod_info_shows_launch_and_status(client: TestClient) -> None:
         (pod(0), PodState.RUNNING),
         (pod(0, task(ready=False)), PodState.STARTING),
         (pod(0, task(TaskState.STAGING)), PodState.STARTING),
-        (pod(0, task(stopping=RESTARTED)), PodState.STOPPING),
+        (pod(0, task(stop_cause=RESTARTED_BY_OPERATOR)), PodState.STOPPING),
         (pod(0, task(TaskState.FAILED)), PodState.DOWN),
-        (pod(0, task(TaskState.FAILED, stopping=RESTARTED)), PodState.DOWN),
-        (pod(0, task(TaskState.UNREACHABLE, stopping=RESTARTED)), PodState.UNREACHABLE),
+        (pod(0, task(TaskState.FAILED, stop_cause=RESTARTED_BY_OPERATOR)), PodState.DOWN),
+        (
+            pod(0, task(TaskState.UNREACHABLE, stop_cause=RESTARTED_BY_OPERATOR)),
+            PodState.UNREACHABLE,
+        ),
         (pod(0, task(TaskState.FINISHED)), PodState.DOWN),
     ],
 )
@@ -249,9 +254,9 @@ ENDED, CRASHED = (task(state, name="init") for state in (TaskState.FINISHED, Tas
         (pod(0, task(TaskState.STAGING, name="init"), task()), PodState.RUNNING),
         (pod(0, ENDED, task(TaskState.FINISHED)), PodState.DOWN),
         (pod(0, ENDED), PodState.RUNNING),
-        (pod(0, ENDED, deployed=None), PodState.DOWN),
-        (pod(0, ENDED, replaced=Predecessor("10.0.0.9", "host-9")), PodState.DOWN),
-        (pod(0, task(name="init"), deployed=None), PodState.STARTING),
+        (pod(0, ENDED, deployed_config_id=None), PodState.DOWN),
+        (pod(0, ENDED, predecessor=Predecessor("10.0.0.9", "host-9")), PodState.DOWN),
+        (pod(0, task(name="init"), deployed_config_id=None), PodState.STARTING),
     ],
 )
 def test_an_instance_is_what_its_server_is(shown: Pod, state: PodState) -> None:
@@ -282,10 +287,10 @@ def test_what_resembles_nothing_is_answered_with_all_there_is(client: TestClient
 
 
 @pytest.mark.parametrize(
-    ("action", "verb"), [("restart", Verb.POD_RESTART), ("replace", Verb.POD_REPLACE)]
+    ("action", "verb"), [("restart", CommandVerb.POD_RESTART), ("replace", CommandVerb.POD_REPLACE)]
 )
 def test_an_order_goes_to_the_engine_and_its_words_come_back(
-    client: TestClient, source: Source, action: str, verb: Verb
+    client: TestClient, source: Source, action: str, verb: CommandVerb
 ) -> None:
     response = client.post(f"/v1/pod/etcd-0/{action}?message=true")
     assert response.status_code == 200
@@ -585,15 +590,15 @@ def test_an_artifact_is_served_for_ever(client: TestClient) -> None:
     [
         ({"plans": DONE}, 200, "running"),
         ({}, 202, "deploying"),
-        ({"plans": (DONE[0], plan("recovery", Status.STARTED))}, 203, "recovering"),
-        ({"plans": (*DONE, plan("decommission", Status.IN_PROGRESS))}, 203, "decommissioning"),
+        ({"plans": (DONE[0], plan("recovery", PlanStatus.STARTED))}, 203, "recovering"),
+        ({"plans": (*DONE, plan("decommission", PlanStatus.IN_PROGRESS))}, 203, "decommissioning"),
         ({"plans": (canary(), RECOVERY)}, 207, "waiting"),
         ({"plans": (canary(0), RECOVERY)}, 202, "deploying"),
         ({"plans": (*DONE, backup())}, 200, "running"),
-        ({"plans": (*DONE, backup(Status.STARTED, interrupted=False))}, 200, "running"),
-        ({"plans": (*DONE, backup(Status.DELAYED, interrupted=False))}, 208, "delayed"),
-        ({"plans": (plan("deploy", Status.DELAYED), RECOVERY)}, 208, "delayed"),
-        ({"plans": (DONE[0], plan("recovery", Status.DELAYED))}, 208, "delayed"),
+        ({"plans": (*DONE, backup(PlanStatus.STARTED, interrupted=False))}, 200, "running"),
+        ({"plans": (*DONE, backup(PlanStatus.DELAYED, interrupted=False))}, 208, "delayed"),
+        ({"plans": (plan("deploy", PlanStatus.DELAYED), RECOVERY)}, 208, "delayed"),
+        ({"plans": (DONE[0], plan("recovery", PlanStatus.DELAYED))}, 208, "delayed"),
         ({"connected": False}, 503, "disconnected"),
         ({"plans": (plan("deploy", errors=("pods.etcd.count: fewer",)),)}, 500, "error"),
     ],
@@ -636,9 +641,9 @@ def test_metrics_are_prometheus_text(client: TestClient) -> None:
     ("shown", "value"),
     [
         (plan("deploy", errors=("why",)), -1),
-        (plan("deploy", Status.DELAYED), 1),
-        (plan("deploy", Status.PENDING), 1),
-        (plan("deploy", Status.STARTING), 2),
+        (plan("deploy", PlanStatus.DELAYED), 1),
+        (plan("deploy", PlanStatus.PENDING), 1),
+        (plan("deploy", PlanStatus.STARTING), 2),
     ],
 )
 def test_plan_status_is_a_number(shown: Plan, value: int) -> None:
@@ -690,4 +695,4 @@ def test_names_with_strange_characters_are_no_trouble() -> None:
     assert ("holdfast_plan_status_my_plan__", "") in samples(client)
 
 
-STEP = Step("s", "etcd-0", ("member",), Status.PENDING)
+STEP = Step("s", "etcd-0", ("member",), PlanStatus.PENDING)

@@ -12,7 +12,7 @@ from tests.unit.api.pictures import MEMBER, SERVICE, Source, all_well, pod, task
 from tests.unit.api.serving import single_app
 
 ENDED = Cause(CauseCode.PLAN_STOPPED, "its time is over")
-SIDE = task(name="side", id="side-1", ready=False, stopping=ENDED)
+SIDE = task(name="side", id="side-1", ready=False, stop_cause=ENDED)
 
 
 @pytest.mark.parametrize("goal", [Goal.FINISH, Goal.RUNNING])
@@ -20,7 +20,7 @@ SIDE = task(name="side", id="side-1", ready=False, stopping=ENDED)
     ("tasks", "state"),
     [
         ((task(), SIDE), "running"),
-        ((task(stopping=ENDED), SIDE), "stopping"),
+        ((task(stop_cause=ENDED), SIDE), "stopping"),
         ((task(ready=False), SIDE), "stopping"),
         ((SIDE,), "stopping"),
     ],

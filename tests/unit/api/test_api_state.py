@@ -11,8 +11,8 @@ from holdfast.api.answers import MessageBody
 from holdfast.api.dcos.codahale import MetricsBody
 from holdfast.api.dcos.debugging import DebugOffersBody, DebugPlansBody
 from holdfast.api.server.bodies import BODY_BYTES
-from holdfast.core import orders as od
-from holdfast.core.records.plan import Status
+from holdfast.core import operator_commands as od
+from holdfast.core.records.plan import PlanStatus
 from holdfast.service.model import ConfigSpec, ServiceSpec, VipSpec
 from holdfast.service.redact import NOT_SHOWN
 from tests.unit.api.pictures import MEMBER, NOW, SERVICE, Source, answered, plan, well
@@ -57,7 +57,7 @@ def test_properties_are_those_of_dcos_commons(client: TestClient) -> None:
     [(None, False, None), ("config-1", False, "DEPLOY"), ("config-1", True, "UPDATE")],
 )
 def test_what_was_completed_last(deployed: str | None, updating: bool, kind: str | None) -> None:
-    client = with_view(well(), deployed=deployed, updating=updating)
+    client = with_view(well(), deployed_config_id=deployed, updating=updating)
     response = client.get("/v1/state/properties/last-completed-update-type")
     assert (response.json() if response.status_code == 200 else None) == kind
 
@@ -169,13 +169,17 @@ def test_debug_plans_have_the_shape_of_dcos_commons(client: TestClient) -> None:
 @pytest.mark.parametrize(
     ("plans", "deployed", "state"),
     [
-        ((plan("deploy", Status.COMPLETE), plan("recovery", Status.STARTED)), None, "RECOVERING"),
-        ((plan("deploy", Status.COMPLETE),), "config-1", "DEPLOYED"),
-        ((plan("decommission", Status.PENDING),), "config-1", "DECOMMISSIONING"),
+        (
+            (plan("deploy", PlanStatus.COMPLETE), plan("recovery", PlanStatus.STARTED)),
+            None,
+            "RECOVERING",
+        ),
+        ((plan("deploy", PlanStatus.COMPLETE),), "config-1", "DEPLOYED"),
+        ((plan("decommission", PlanStatus.PENDING),), "config-1", "DECOMMISSIONING"),
     ],
 )
 def test_debug_plans_tell_what_is_under_way(plans: Any, deployed: str | None, state: str) -> None:
-    body = with_view(well(), plans=plans, deployed=deployed).get("/v1/debug/plans").json()
+    body = with_view(well(), plans=plans, deployed_config_id=deployed).get("/v1/debug/plans").json()
     assert body["schedulerState"] == state
 
 
@@ -235,7 +239,7 @@ def test_threads_are_told_without_values(client: TestClient) -> None:
 
 
 def test_metrics_have_codahales_shape(client: TestClient, source: Source) -> None:
-    source.offers_timer.note(0.25, NOW)
+    source.offers_timer.record(0.25, NOW)
     body = checked(MetricsBody, client.get("/v1/metrics").json())
     assert body["counters"]["offers.received"] == {"count": 7}
     assert body["counters"]["declines.long"] == {"count": 0}

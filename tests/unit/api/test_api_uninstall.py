@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.core import orders as od
-from holdfast.core.records.uninstall import Forgotten, Left, Uninstalling
+from holdfast.core import operator_commands as od
+from holdfast.core.records.uninstall import ForgottenReservation, Uninstalling, UntouchedResource
 from holdfast.core.view import View
 from tests.unit.api.many import PATH, ManySource
 from tests.unit.api.pictures import NOW, SERVICE, Source, answered, framework, well
@@ -14,8 +14,8 @@ from tests.unit.api.serving import client_of, multi_app
 
 UNDER_WAY = Uninstalling(
     NOW,
-    forgotten=(Forgotten("etcd-1", "host-7", ("volume-old",), NOW + 5),),
-    left=(Left("volume-lost", "volume", 256.0, "host-9", "f-other"),),
+    forgotten=(ForgottenReservation("etcd-1", "host-7", ("volume-old",), NOW + 5),),
+    left=(UntouchedResource("volume-lost", "volume", 256.0, "host-9", "f-other"),),
 )
 
 

@@ -30,7 +30,7 @@ pods:
     ],
 )
 def test_settings_are_filled_in_only_while_the_definition_waits(held, body, count):
-    source = Source(replace(well(), held=held))
+    source = Source(replace(well(), ready_made_update_waits=held))
     app = single_app(source, names=["testserver"], settings={"COUNT": "5"})
     with TestClient(app) as client:
         answer = client.put("/v1/configurations/target", json={"yaml": YAML, **body})

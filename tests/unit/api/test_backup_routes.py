@@ -6,8 +6,8 @@ from dataclasses import replace
 from fastapi.testclient import TestClient
 
 from holdfast.api.routes import restore
-from holdfast.core import orders as od
-from holdfast.core.shortage import Shortage, Version
+from holdfast.core import operator_commands as od
+from holdfast.core.shortage import SecretVersion, Shortage
 from holdfast.mesos.inventory import Inventory
 from holdfast.mesos.room import Room
 from holdfast_cli.client.connection import READ_SECONDS
@@ -34,7 +34,7 @@ def test_the_command_has_the_listing_the_room_and_a_time_limit():
     assert (answer.status_code, answer.json()["waits_for"]) == (409, "it")
     (given,) = source.commands
     assert given == od.RestorePod("1a2b3c4d", FOUND, room, False, "db", "noon", given.until)
-    assert 0 < given.until - source.view.at < READ_SECONDS - restore.STORE_SECONDS
+    assert 0 < given.until - source.view.taken_at < READ_SECONDS - restore.STORE_SECONDS
 
 
 def test_without_a_master_the_room_is_not_known():
@@ -53,7 +53,9 @@ def test_without_an_answer_it_does_not_say_that_nothing_happens(monkeypatch):
 def test_the_list_has_the_secrets_of_the_pod_that_have_changed_since_each_backup():
     source, secrets = Source(), "secrets: {p: {secret: root, env-key: P}}\n    volume:"
     found = listed(saved("0000000a", at=150.0), saved("0000000b", at=250.0))
-    versions = dict.fromkeys(("root", "of-another-pod"), (Version(100.0, 1), Version(200.0, 2)))
+    versions = dict.fromkeys(
+        ("root", "of-another-pod"), (SecretVersion(100.0, 1), SecretVersion(200.0, 2))
+    )
     spec = model(service().replace("volume:", secrets))
     source.view = replace(source.view, service=spec, shortage=Shortage(versions=versions))
     app = single_app(source, names=["testserver"], find_backups=lambda *_: found)

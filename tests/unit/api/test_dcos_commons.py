@@ -13,7 +13,7 @@ from fastapi.testclient import TestClient
 
 from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.launch.paused import SLEEP
-from holdfast.core.orders import Verb
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
@@ -126,7 +126,7 @@ def launched(view: View | None = None, **member: Any) -> View:
     service = replace(SERVICE, pods=(spec,))
     settings = LaunchSettings("http://holdfast/executor", "10.0.0.9", 8080, "0" * 64)
     return replace(
-        view or well(), service=service, configs={"config-1": service}, settings=settings
+        view or well(), service=service, configs={"config-1": service}, launch_settings=settings
     )
 
 
@@ -155,8 +155,11 @@ def test_the_command_is_told_with_its_variables_but_not_what_looks_secret() -> N
 def test_what_an_operator_gave_a_plan_is_not_told() -> None:
     orders = PlanOverrides("backup", run=2, parameters={"FOLDER": "hunter2"})
     view = launched()
-    pods = {"etcd-0": pod(0, task(run="backup/2")), "etcd-1": pod(1, task(run="backup/1"))}
-    view = replace(view, pods=pods, orders={"backup": orders})
+    pods = {
+        "etcd-0": pod(0, task(plan_run="backup/2")),
+        "etcd-1": pod(1, task(plan_run="backup/1")),
+    }
+    view = replace(view, pods=pods, plan_overrides={"backup": orders})
     assert variables(info(view))["FOLDER"] == NOT_SHOWN
     assert "FOLDER" not in variables(info(view, "etcd-1"))
 
@@ -271,7 +274,7 @@ def test_words_are_told_to_who_asks_for_them() -> None:
     assert answer == {
         "pod": "etcd-0",
         "tasks": ["etcd-0-member"],
-        "message": f"{Verb.POD_PAUSE} etcd-0",
+        "message": f"{CommandVerb.POD_PAUSE} etcd-0",
     }
     assert client.post("/v1/pod/etcd-0/pause?message=perhaps").status_code == 400
 

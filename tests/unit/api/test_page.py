@@ -12,11 +12,11 @@ from selenium.webdriver.common.keys import Keys
 
 from holdfast import __version__
 from holdfast.api.auth.credentials_file import CredentialsFile
-from holdfast.core import orders as od
-from holdfast.core.orders import Verb
+from holdfast.core import operator_commands as od
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.core.plans.explain import Explanation
-from holdfast.core.recovery.decision import Choice, RecoveryDecision
-from holdfast.engine.event_log import Kind
+from holdfast.core.recovery.decision import RecoveryChoice, RecoveryDecision
+from holdfast.engine.event_log import EventLogKind
 from holdfast.mesos.agent_api import NoAnswer
 from holdfast.mesos.sandbox import Output
 from tests.chromium import NETWORK_CHANGED, Page, driving
@@ -96,14 +96,14 @@ def test_orders_are_given(page: Page, source: Source) -> None:
     page.order("Start backup")
     page.open("volumes")
     page.order("Restore volume-old")
-    assert [tuple(given.subject()) for given in source.commands] == [
-        (Verb.POD_RESTART, "etcd-0"),
-        (Verb.POD_PAUSE, "etcd-0"),
-        (Verb.POD_RESUME, "etcd-0"),
-        (Verb.PLAN_INTERRUPT, "deploy"),
-        (Verb.PLAN_FORCE_COMPLETE, "deploy", "etcd", "etcd-8:[member]"),
-        (Verb.PLAN_START, "backup"),
-        (Verb.VOLUMES_RESTORE, "volume-old"),
+    assert [tuple(given.journal_subject()) for given in source.commands] == [
+        (CommandVerb.POD_RESTART, "etcd-0"),
+        (CommandVerb.POD_PAUSE, "etcd-0"),
+        (CommandVerb.POD_RESUME, "etcd-0"),
+        (CommandVerb.PLAN_INTERRUPT, "deploy"),
+        (CommandVerb.PLAN_FORCE_COMPLETE, "deploy", "etcd", "etcd-8:[member]"),
+        (CommandVerb.PLAN_START, "backup"),
+        (CommandVerb.VOLUMES_RESTORE, "volume-old"),
     ]
 
 
@@ -153,7 +153,7 @@ def test_a_deployment_is_watched_until_its_cause_is_told(page: Page, source: Sou
     field.send_keys("etcd-1")
     source.view = replace(
         source.view,
-        verdicts={"etcd-1": RecoveryDecision("etcd-1", Choice.WAIT, PANIC, 0.0)},
+        recovery_decisions={"etcd-1": RecoveryDecision("etcd-1", RecoveryChoice.WAIT, PANIC, 0.0)},
         explanations={"etcd-1": Explanation(PANIC, {})},
         pods={
             **source.view.pods,
@@ -204,7 +204,7 @@ def test_a_reader_sees_no_buttons_and_no_output(
             page.see({"": "6 of 9", "instance/etcd-4": "512 MB"}.get(place, ""))
             assert page.buttons() == []
         assert "listening" not in page.text
-        assert not source.events.before(None, 100, [Kind.REFUSED])
+        assert not source.events.before(None, 100, [EventLogKind.REFUSED])
         login = browser.find_element(By.LINK_TEXT, "Log in").get_attribute("href")
         browser.get(str(login).replace("//", "//ann:right@"))
         page.see("ann", "declined 2 offers")
@@ -232,7 +232,7 @@ def test_each_of_many_services_has_its_page(browser: Chrome) -> None:
         browser.find_element(By.LINK_TEXT, "All services").click()
         page.see("1 service", f"Scheduler {__version__}. Executors:")
     assert [(given.verb, given.target) for given in source.commands] == [
-        (Verb.POD_RESTART, "etcd-0")
+        (CommandVerb.POD_RESTART, "etcd-0")
     ]
 
 
@@ -273,9 +273,13 @@ def test_conditions_and_agents_that_are_not_listed_are_counted(browser: Chrome) 
     view = large(400)
     why = Explanation("it waits until an offer fits", REFUSALS)
     names = [f"etcd-{n}" for n in range(400)]
-    stalled = dict.fromkeys(names, view.at - 600)
+    stalled = dict.fromkeys(names, view.taken_at - 600)
     view = replace(
-        view, pods={}, verdicts={}, explanations=dict.fromkeys(names, why), starting=stalled
+        view,
+        pods={},
+        recovery_decisions={},
+        explanations=dict.fromkeys(names, why),
+        starting_since=stalled,
     )
     with serving(single_app(Source(view))) as url:
         page = Page(browser, url)

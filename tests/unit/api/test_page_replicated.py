@@ -3,7 +3,7 @@
 import pytest
 from axe_core_python.selenium import Axe
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from tests.chromium import Page, driving
 from tests.unit.api import replicated_pictures as made
 from tests.unit.api.page_views import ShownAgents

@@ -10,10 +10,10 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 from starlette.responses import Response
 
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.api.page import FOLDER
 from holdfast.core.plans.explain import Explanation
-from holdfast.core.records.catalog import Unread
+from holdfast.core.records.catalog import ListingGap
 from holdfast.service.model import EndpointSpec
 from tests.chromium import Page, driving
 from tests.unit.api.many import ManySource
@@ -87,7 +87,7 @@ def test_a_volume_that_fills_up_and_a_backup_under_way_have_bars(browser):
 
 def test_a_repository_is_read_once_and_never_shown_as_empty_if_it_cannot_be(browser):
     answers = [
-        listed(unread=[Unread("archive", Trouble.WRONG_PASSWORD, "the password is wrong")]),
+        listed(unread=[ListingGap("archive", FailureCode.WRONG_PASSWORD, "the password is wrong")]),
         RuntimeError("the listing broke"),
         listed(saved(length=2_500_000), saved("0000000f", stored={"damaged": True})),
     ]
@@ -105,7 +105,7 @@ def test_a_repository_is_read_once_and_never_shown_as_empty_if_it_cannot_be(brow
         page.open("backups")
         text = page.see("Repository archive cannot be read", "password is wrong", "succeeded")
         assert "no backups" not in text
-        source.view = replace(filling(), runs=source.view.runs)
+        source.view = replace(filling(), backup_runs=source.view.backup_runs)
         page.see("backup nightly of etcd-0")
         assert len(asked) == 1
         page.button("Read again").click()
@@ -113,7 +113,7 @@ def test_a_repository_is_read_once_and_never_shown_as_empty_if_it_cannot_be(brow
         page.button("Read again").click()
         page.see("1a2b3c4d", "2.5 MB", "NO: damaged")
         page.order("Start backup nightly")
-    assert [tuple(each.subject())[1:] for each in source.commands] == [("backup-nightly",)]
+    assert [tuple(each.journal_subject())[1:] for each in source.commands] == [("backup-nightly",)]
 
 
 @pytest.mark.parametrize(("host", "is_secure"), [("127.0.0.1", True), ("db.example", False)])

@@ -22,10 +22,10 @@ from holdfast.agent.backup.restic import Restic
 from holdfast.agent.backup.restic_runner import Options
 from holdfast.agent.backup.restic_urls import SHARED, URL
 from holdfast.agent.backup.rules import upkeep
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.agent.backup.rules.manifest import SavedVolume
-from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.agent.backup.rules.work import Commands, Mode, Work
-from holdfast.core.launch.backup import unsure_in
+from holdfast.core.launch.backup import unchecked_shell_steps
 from tests.restics import quick_init
 
 needs_restic = pytest.mark.skipif(shutil.which("restic") is None, reason="needs restic")
@@ -77,7 +77,7 @@ class Archive:
         )
         work = work._replace(run=1, volumes=(SavedVolume("v1", "data", 50),), data=("v1",))
         work = work._replace(snapshot=snapshot, **{"memory_mb": 256, **fields})
-        work = work._replace(unsure=unsure_in(work.commands))
+        work = work._replace(unsure=unchecked_shell_steps(work.commands))
         restic = shutil.which("restic")
         digest = _digest(restic)
         artifacts = self.artifacts or _artifacts(restic)
@@ -106,7 +106,7 @@ class Archive:
         finally:
             process.kill()
         assert "Traceback" not in self.log
-        self.trouble = Trouble(process.returncode) if process.returncode else None
+        self.trouble = FailureCode(process.returncode) if process.returncode else None
         last = (self.log if self.trouble else self.told).splitlines()[-1]
         assert len(last) <= main.LONGEST_LINE
         return last if self.trouble else ""

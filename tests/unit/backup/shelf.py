@@ -80,7 +80,7 @@ class Shelf:
         """Return the troubles that the scheduler tells its core of at its next regular look."""
         self._now += 3600
         self.store.watch.step(self.events.append, self._now)
-        return self.events[-1].troubles
+        return self.events[-1].problems
 
     def opens(self, folder, password):
         words = ["restic", "cat", "config", "--no-cache", "--no-lock", "-r", self.root / folder]

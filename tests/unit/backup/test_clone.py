@@ -20,7 +20,7 @@ import psutil
 import pytest
 
 from holdfast.agent.backup import clone, files
-from holdfast.agent.backup.rules.trouble import Failed
+from holdfast.agent.backup.rules.failure_codes import Failed
 from tests.unit.backup.archive import (
     Archive,
     attributes_in,

@@ -7,7 +7,7 @@ import pytest
 
 from holdfast.agent.backup.restic import Restic
 from holdfast.agent.backup.restic_urls import URL
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from tests.restics import quick_init, restic  # noqa: F401
 from tests.unit.backup.archive import FOLDER, PASSWORD, Archive, corrupt, needs_restic
 from tests.unit.backup.test_restic import failure_of, serving
@@ -45,7 +45,7 @@ def test_the_damaged_file_is_named_and_the_only_key_stays(tmp_path, name, damage
     content = file.read_bytes()
     damage(file)
     failure = failure_of(archive.restic().snapshots)
-    assert failure.trouble is Trouble.DAMAGED
+    assert failure.trouble is FailureCode.DAMAGED
     assert words.format(name=file.name[:8]) in str(failure)
     assert str(failure).endswith(". Put a copy back, or move the folder away")
     file.write_bytes(content)
@@ -60,7 +60,7 @@ def test_in_remote_storage_it_is_not_called_unreachable(tmp_path, restic, name, 
     with serving(refusing(tmp_path / "archive", [])) as url:
         folder = Restic(restic, {**archive.settings, URL: f"rest:{url}"}, FOLDER)
         failure = failure_of(folder.snapshots)
-    assert (failure.trouble, words in str(failure)) == (Trouble.DAMAGED, True), failure
+    assert (failure.trouble, words in str(failure)) == (FailureCode.DAMAGED, True), failure
     assert "delete" not in str(failure).lower()
 
 
@@ -84,4 +84,4 @@ def test_of_two_keys_the_one_in_the_way_is_named(tmp_path, is_damaged):
 def test_a_wrong_password_is_no_damage(tmp_path):
     archive = Archive(tmp_path)
     archive.use(archive.settings[URL], RESTIC_PASSWORD="another")
-    assert failure_of(archive.restic().snapshots).trouble is Trouble.WRONG_PASSWORD
+    assert failure_of(archive.restic().snapshots).trouble is FailureCode.WRONG_PASSWORD

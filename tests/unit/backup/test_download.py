@@ -8,7 +8,7 @@ import pytest
 
 from holdfast import programs
 from holdfast.agent.backup import download
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from tests.file_server import FileServer
 from tests.unit.backup.archive import Archive, needs_restic
 
@@ -31,7 +31,7 @@ def test_nothing_runs_if_the_scheduler_lacks_the_program(archive, tmp_path, serv
         served.write(tmp_path / NAME)
     line = archive.run("touch ran")
     assert line.startswith(f"holdfast-backup could not be fetched from the scheduler: {why}")
-    assert archive.trouble is Trouble.OTHER
+    assert archive.trouble is FailureCode.OTHER
     assert not (tmp_path / "ran").exists()
     assert not os.listdir(tmp_path / download.FOLDER)
 

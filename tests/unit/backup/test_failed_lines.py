@@ -7,7 +7,7 @@ import pytest
 from holdfast.agent.backup.commands import shell
 from holdfast.agent.backup.failed_lines import FailedLines
 from holdfast.agent.backup.rules.work import Commands, Mode, Work
-from holdfast.core.launch.backup import unsure_in
+from holdfast.core.launch.backup import unchecked_shell_steps
 from tests.unit.backup.archive import Archive, needs_restic
 
 NO = "[ -f no ] && rm no"
@@ -69,7 +69,9 @@ def test_only_real_failures_are_seen_and_nothing_else_changes(
     sandbox.mkdir()
     monkeypatch.chdir(sandbox)
     commands = Commands(command=command)
-    work = Work(Mode.BACK_UP, "s", "n", "p", 0, 1, "f", commands, unsure=unsure_in(commands))
+    work = Work(
+        Mode.BACK_UP, "s", "n", "p", 0, 1, "f", commands, unsure=unchecked_shell_steps(commands)
+    )
     assert work.unsure
     lines = FailedLines(work, str(sandbox))
     with lines.watching("command", command) as trap:

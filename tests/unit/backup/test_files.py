@@ -11,7 +11,7 @@ from holdfast.agent.backup import files
 from holdfast.agent.backup.container import SANDBOX
 from holdfast.agent.backup.failed_lines import FailedLines
 from holdfast.agent.backup.output import Output
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.agent.backup.rules.work import Commands, Mode, Work
 from holdfast.agent.backup.target import Volumes
 from tests.unit.backup.archive import Archive, attributes_in, give_attributes, needs_restic
@@ -127,6 +127,6 @@ def test_a_restore_beside_the_volume_fails_and_a_failed_one_has_its_last_words(t
     assert archive.run("echo rows") == ""
     (tmp_path / "data/rows").unlink()
     assert "left all volumes empty" in archive.restore("mkdir data/pg; cat >rows")
-    assert archive.trouble is Trouble.COMMAND_FAILED
+    assert archive.trouble is FailureCode.COMMAND_FAILED
     assert archive.restore("echo no room >&2; exit 3").endswith("exit code 3: no room")
     assert archive.restore("cat >rows; touch data/.restored") == ""

@@ -11,7 +11,7 @@ import pytest
 
 from holdfast.agent.backup.restic import Restic
 from holdfast.agent.backup.restic_urls import SHARED
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.backup import folders, listing
 from holdfast.backup.repositories import BadRepositories
 from holdfast.backup.restic import Size
@@ -76,7 +76,7 @@ def test_the_index_finds_what_svc_yml_no_longer_has_and_what_a_lost_service_had(
 
     assert folders_in(remote.find()) == former
     assert folders_in(remote.store.lister.find_lost("shop")) == former
-    assert "no index of other" in remote.store.lister.find_lost("other").unreadable["archive"]
+    assert "no index of other" in remote.store.lister.find_lost("other").gap_messages["archive"]
 
 
 def test_without_an_index_further_instances_are_tried_and_then_noted(bucket, remote):
@@ -104,7 +104,7 @@ def test_an_index_that_cannot_be_written_is_told_and_written_later(bucket, remot
 
 
 def test_no_index_is_made_with_a_password_that_opens_no_folder(bucket, remote):
-    bucket.folders[DB0] = Failed("wrong password", Trouble.WRONG_PASSWORD)
+    bucket.folders[DB0] = Failed("wrong password", FailureCode.WRONG_PASSWORD)
     remote.start("all", many=True)
     remote.run(service())
     remote.run(service(name="new"))
@@ -112,7 +112,7 @@ def test_no_index_is_made_with_a_password_that_opens_no_folder(bucket, remote):
     remote.look()
 
     assert list(bucket.folders) == [DB0]
-    assert remote.events[0].troubles["archive"].startswith("db-0: wrong password. To change")
+    assert remote.events[0].problems["archive"].startswith("db-0: wrong password. To change")
 
 
 def test_a_listing_without_enough_time_says_so_and_the_next_goes_on(bucket, remote, monkeypatch):
@@ -122,13 +122,13 @@ def test_a_listing_without_enough_time_says_so_and_the_next_goes_on(bucket, remo
         bucket.back_up(f"shop/db-{number}/nightly")
 
     found = remote.find(service(30))
-    assert "Repeat the command" in found.unreadable["archive"]
-    assert len(found.backups) + len(found.unread) >= 30 > len(found.backups)
+    assert "Repeat the command" in found.gap_messages["archive"]
+    assert len(found.backups) + len(found.gaps) >= 30 > len(found.backups)
     assert any(len(remote.find(service(30)).backups) == 30 for _ in range(8))
 
 
 def test_a_repository_without_the_backups_that_the_records_know_is_named(bucket, remote):
-    remote.run(service(), backups=KNOWN)
+    remote.run(service(), backup_records=KNOWN)
 
     assert "db-0: it has no backups, although" in remote.look()["archive"]
 
@@ -139,10 +139,10 @@ def test_fifty_instances_are_answered_in_time_if_the_storage_hangs(tmp_path, mon
     with socket.create_server(("127.0.0.1", 0)) as silent:
         shelf = Shelf(tmp_path, f"s3:http://127.0.0.1:{silent.getsockname()[1]}/bucket", **S3)
         begun = time.monotonic()
-        (unread,) = shelf.find(service(50)).unread
+        (unread,) = shelf.find(service(50)).gaps
 
     assert time.monotonic() - begun < 1 + listing.GRACE_SECONDS + 2
-    assert (unread.trouble, unread.instance) == (Trouble.UNREACHABLE, "")
+    assert (unread.failure_kind, unread.instance) == (FailureCode.UNREACHABLE, "")
     assert "no answer within" in unread.why
 
 
@@ -152,7 +152,7 @@ def test_a_disk_that_hangs_holds_up_no_listing(tmp_path, monkeypatch):
     back = threading.Event()
     monkeypatch.setattr(folders, "folders_of", lambda *_, **__: back.wait(30))
 
-    assert "its disk: no answer" in Shelf(tmp_path).find().unreadable["archive"]
+    assert "its disk: no answer" in Shelf(tmp_path).find().gap_messages["archive"]
     back.set()
 
 
@@ -179,9 +179,9 @@ def test_a_revoked_key_or_a_missing_program_is_no_empty_repository(tmp_path, mon
     no_rclone = Shelf(tmp_path, "rclone:remote:backups", PATH="/nonexistent").find()
 
     for words in ("`env-file`", "Access Key Id"):  # restic 0.18 tries again until its time is up
-        assert words in revoked.unreadable["archive"]
-    assert "rclone" in no_rclone.unreadable["archive"]
-    assert "message_type" not in no_rclone.unreadable["archive"]
+        assert words in revoked.gap_messages["archive"]
+    assert "rclone" in no_rclone.gap_messages["archive"]
+    assert "message_type" not in no_rclone.gap_messages["archive"]
 
 
 @pytest.mark.slow
@@ -194,15 +194,15 @@ def test_backups_of_a_folder_are_listed_measured_and_deleted_without_a_home(tmp_
     good, broken = shelf.back_up(DB0), shelf.back_up(DB0, complete=False)
 
     found = shelf.find()
-    assert ([each.id for each in found.backups], found.unread) == ([good, old], ())
+    assert ([each.id for each in found.backups], found.gaps) == ([good, old], ())
     assert [each.id for each in found.incomplete] == [broken]
-    assert shelf.store.measure(found.with_id(old)).data == 1000
+    assert shelf.store.measure(found.find_by_id(old)).data == 1000
 
     for pack in (shelf.root / "shop/gone-7/weekly/data").glob("*/*"):
         pack.unlink()
-    assert shelf.store.measure(found.with_id(old)) == Size(None, None)
+    assert shelf.store.measure(found.find_by_id(old)) == Size(None, None)
     for id_ in (old, broken):
-        shelf.store.remove(found.with_id(id_))
+        shelf.store.remove(found.find_by_id(id_))
     left = shelf.find()
     assert ([each.id for each in left.backups], left.incomplete) == ([good], ())
 
@@ -238,9 +238,9 @@ def test_a_password_is_named_at_once_and_put_right_without_a_restart(tmp_path):
 
 def test_an_empty_folder_is_marked_only_if_no_backups_are_missing(bucket, tmp_path):
     shelf = Shelf(tmp_path, marked=False)
-    assert "Is its disk mounted?" in shelf.find().unreadable["archive"]
+    assert "Is its disk mounted?" in shelf.find().gap_messages["archive"]
 
-    shelf.run(service(), backups=KNOWN)
+    shelf.run(service(), backup_records=KNOWN)
     why = shelf.look()["archive"]
     assert "Mount its disk" in why
     assert not shelf.root.exists()
@@ -259,7 +259,7 @@ def test_a_folder_with_backups_of_an_earlier_release_gets_its_mark(bucket, tmp_p
     shelf = Shelf(tmp_path, f"local:{tmp_path}/archive", marked=False)
     (shelf.root / DB0).mkdir(parents=True)
     bucket.back_up(DB0)
-    shelf.run(service(), backups=KNOWN)
+    shelf.run(service(), backup_records=KNOWN)
 
     assert shelf.look() == {}
     assert (shelf.root / SHARED).exists()

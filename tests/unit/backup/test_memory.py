@@ -8,7 +8,7 @@ import pytest
 
 from holdfast.agent.backup import memory
 from holdfast.agent.backup.memory import MB
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from tests.unit.backup.archive import Archive, needs_restic, needs_root, wait_until
 
 VERSIONS = {
@@ -97,6 +97,6 @@ def test_a_backup_may_use_what_is_free_and_ends_before_the_kernel_kills(tmp_path
     assert archive.run(takes % 130, wrapper=inside, memory_mb=64) == ""
     why = archive.run(takes % 400, wrapper=inside, after="touch undone")
     assert "Raise the backup's `memory`" in why
-    assert archive.trouble is Trouble.OUT_OF_MEMORY
+    assert archive.trouble is FailureCode.OUT_OF_MEMORY
     assert (tmp_path / "undone").exists()
     assert "oom_kill 0" in (cgroup / "memory.oom_control").read_text()

@@ -14,8 +14,8 @@ import pytest
 
 from holdfast.agent.backup import half_restored
 from holdfast.agent.backup.rules.caveats import Caveat
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.agent.backup.rules.manifest import SavedVolume
-from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.agent.backup.rules.work import Commands, Mode, Work
 from holdfast.programs import backup, backup_starter
 from holdfast_executor.contract import ENV_LAUNCH, progress_file
@@ -77,14 +77,14 @@ def test_a_restore_fails_with_its_command_or_without_its_backup(archive):
     assert archive.run("head -c 5000000 /dev/urandom") == ""
     for restore in ("cat >/dev/null; exit 3", "exit 3"):
         assert "`restore` ended with exit code 3" in archive.restore(restore)
-        assert archive.trouble is Trouble.COMMAND_FAILED
+        assert archive.trouble is FailureCode.COMMAND_FAILED
     for restore, read in (("head -c 7 >back", 7), ("head -c 4999000 >back", 4999000)):
         assert archive.restore(restore) == ""
         assert (
             f"[!{Caveat.INPUT_LEFT:d}] `restore` has read {read} bytes of 5000000" in archive.told
         )
     assert "no complete backup abcdef12" in archive.restore(backup_id="abcdef12")
-    assert archive.trouble is Trouble.NO_SUCH_BACKUP
+    assert archive.trouble is FailureCode.NO_SUCH_BACKUP
 
 
 @pytest.mark.slow
@@ -138,8 +138,8 @@ def test_a_restore_leaves_room_on_the_disk_of_the_agent(archive):
         (disk / "data").mkdir()
         grows = "cat >data/rows; while :; do head -c 1M /dev/zero >>data/rows; sleep 0.01; done"
         for attempt, trouble in (
-            (archive.restore, Trouble.OTHER),
-            (archive.verify, Trouble.UNDECIDED),
+            (archive.restore, FailureCode.OTHER),
+            (archive.verify, FailureCode.UNDECIDED),
         ):
             assert f"before it filled the agent's disk. Make room in {disk}"[:60] in attempt(grows)
             assert archive.trouble is trouble
@@ -188,7 +188,7 @@ def test_a_restore_rebuilds_a_damaged_index_but_not_that_of_another_service(arch
         if is_emptied:
             file.touch()
     assert archive.restore(source_service="another") != ""
-    assert archive.trouble is Trouble.DAMAGED
+    assert archive.trouble is FailureCode.DAMAGED
     assert archive.restore() == ""
     assert (archive.folder / "back").read_text() == "rows\n"
 
@@ -441,7 +441,7 @@ def test_a_backup_that_is_to_end_gets_no_manifest_though_its_command_succeeds(ar
         wait_until((archive.folder / "begun").exists)
         os.killpg(process.pid, signal.SIGTERM)
     assert "no backup was made" in archive.end(process)
-    assert archive.trouble is (Trouble.STOPPED if way == "stop" else Trouble.TIMED_OUT)
+    assert archive.trouble is (FailureCode.STOPPED if way == "stop" else FailureCode.TIMED_OUT)
     assert (archive.folder / "undone").exists() == (archive.folder / "begun").exists()
     assert archive.restic().snapshots() == []
 
@@ -482,7 +482,7 @@ def test_notes_reach_the_restore_without_secrets(archive):
     assert json.loads((archive.folder / "back").read_text()) == notes
     check = 'echo first; echo "too old: $RESTORE_NOTES" | cut -c1-7; exit 1'
     assert archive.restore(mode=Mode.CHECK_RESTORE, restore_check=check).endswith(": too old")
-    assert archive.trouble is Trouble.RESTORE_REFUSED
+    assert archive.trouble is FailureCode.RESTORE_REFUSED
 
 
 @pytest.mark.slow
@@ -496,7 +496,7 @@ def test_a_volume_is_marked_until_its_restore_is_complete(archive, disk, request
     assert archive.restore("cat >data/half; exit 1") != ""
     assert (data / half_restored.FILE).exists() == (disk == "ramfs")
     assert "half restored" in archive.run("echo two")
-    assert archive.trouble is Trouble.HALF_RESTORED
+    assert archive.trouble is FailureCode.HALF_RESTORED
     assert archive.restore("cat >data/all") == ""
     assert (os.listdir(data), half_restored.mark_of(data)) == (["all"], None)
 

@@ -6,7 +6,7 @@ import pytest
 
 from holdfast.agent.backup.container import CONTAINER
 from holdfast.agent.backup.owner import give_to_server
-from holdfast.agent.backup.rules.trouble import Failed
+from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast_executor.contract.entry import ENV_OWNER
 
 INSIDE = {CONTAINER: "self 0"}

@@ -14,7 +14,7 @@ from holdfast.agent.backup.permissions import denial
 from holdfast.agent.backup.restic import Restic
 from holdfast.agent.backup.restic_call import Owner
 from holdfast.agent.backup.restic_runner import Options
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.backup.password import Change, State
 from holdfast.backup.restic import open_folder
 from tests.unit.backup.archive import needs_restic, needs_root
@@ -64,7 +64,7 @@ def test_a_deletion_and_a_new_password_leave_all_files_to_the_service(shelf):
     give_away(shelf.root / "shop")
     shelf.run(service())
     before = set((shelf.root / FOLDER).glob("index/*"))
-    assert shelf.store.remove(shelf.find().with_id(going)) == ""
+    assert shelf.store.remove(shelf.find().find_by_id(going)) == ""
     assert set((shelf.root / FOLDER).glob("index/*")) != before
     shelf.passwords("second-password", FIRST)
     assert shelf.store.passwords.refusal("archive") == ""
@@ -80,7 +80,7 @@ def test_a_folder_of_another_user_is_named_with_its_owner_and_the_way_out(shelf)
     (shelf.root / FOLDER).chmod(0o700)
     with pytest.raises(Failed) as failed:
         Restic(shutil.which("restic"), environment, FOLDER, options).snapshots()
-    assert failed.value.trouble is Trouble.DENIED
+    assert failed.value.trouble is FailureCode.DENIED
     assert str(failed.value) == (
         "permission denied in the repository: the owner is root, the user nobody."
         f" Type `chown -R nobody {shelf.root}/shop`"

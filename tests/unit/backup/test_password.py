@@ -10,7 +10,7 @@ import pytest
 
 from holdfast.agent.backup.restic import Restic
 from holdfast.agent.backup.restic_call import Call
-from holdfast.agent.backup.rules.trouble import Failed
+from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast.backup import password
 from holdfast.backup.password import Change, State
 from holdfast.backup.records import LATEST, RecordsArchive
@@ -54,7 +54,7 @@ def test_a_password_from_another_file_is_named_and_not_changed(tmp_path):
 
     assert "uses RESTIC_PASSWORD_FILE" in shelf.store.passwords.refusal("archive")
     assert shelf.look() == {}
-    assert "uses RESTIC_PASSWORD_FILE" in shelf.events[-1].doubts["archive"]
+    assert "uses RESTIC_PASSWORD_FILE" in shelf.events[-1].env_file_warnings["archive"]
 
 
 @pytest.mark.long

@@ -4,7 +4,7 @@ import pytest
 
 from holdfast.agent.backup.rules import caveats
 from holdfast.agent.backup.rules.caveats import Caveat
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.agent.backup.rules.work import Mode
 from tests.unit.backup.archive import Archive, needs_restic
 
@@ -47,6 +47,6 @@ def test_a_volume_is_not_saved_into_itself_but_can_be_restored_from_there(tmp_pa
     archive = moved(tmp_path, "disk/backups")
     for mode in (Mode.CHECK_BACKUP, Mode.BACK_UP):
         assert "inside the volume data" in archive.run(snapshot="stop", mode=mode)
-        assert archive.trouble is Trouble.NOT_SHARED
+        assert archive.trouble is FailureCode.NOT_SHARED
     assert archive.backups() == []
     assert archive.run("cat data/rows") == archive.restore(mode=Mode.CHECK_RESTORE) == ""

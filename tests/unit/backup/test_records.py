@@ -8,7 +8,7 @@ from threading import Event
 import pytest
 
 from holdfast.agent.backup.restic import Restic
-from holdfast.agent.backup.rules.trouble import Failed
+from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast.backup import records
 from holdfast.backup.folders import mark
 from holdfast.backup.records import LATEST, NoCopy, RecordsArchive, keep_copies

@@ -21,7 +21,7 @@ from holdfast.agent.backup.restic_locks import is_left_behind
 from holdfast.agent.backup.restic_runner import Options
 from holdfast.agent.backup.restic_urls import SHARED, URL, urls_of
 from holdfast.agent.backup.rules import upkeep
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.work import Mode
 from tests.ports import free_port
 from tests.restics import installed, restic  # noqa: F401
@@ -123,9 +123,11 @@ def test_only_a_folder_without_a_repository_has_none(archive):
     assert archive.restic("demo/db-1/nightly").snapshots() is None
     archive.save_as_before(b"data")
     (archive.place / "config").unlink()
-    assert failure_of(archive.restic().snapshots).trouble is Trouble.DAMAGED
+    assert failure_of(archive.restic().snapshots).trouble is FailureCode.DAMAGED
     (archive.folder / "archive" / SHARED).unlink()
-    assert failure_of(archive.restic("demo/db-1/nightly").snapshots).trouble is Trouble.NOT_SHARED
+    assert (
+        failure_of(archive.restic("demo/db-1/nightly").snapshots).trouble is FailureCode.NOT_SHARED
+    )
 
 
 @pytest.mark.slow
@@ -142,7 +144,9 @@ def test_a_repository_that_cannot_be_read_says_why_in_time(archive):
             archive.use(url, **settings)
             begun = time.monotonic()
             failure = failure_of(archive.restic(stall=6).snapshots)
-            assert (failure.trouble, words in str(failure)) == (Trouble.UNREACHABLE, True), failure
+            assert (failure.trouble, words in str(failure)) == (FailureCode.UNREACHABLE, True), (
+                failure
+            )
             assert time.monotonic() - begun < 30
 
 
@@ -181,7 +185,7 @@ def test_each_way_out_fits_into_the_line_of_an_executor():
 def test_a_wrong_password_is_told(archive):
     archive.settings["RESTIC_PASSWORD"] = "another"
     assert "RESTIC_PASSWORD into `env-file`" in archive.run("echo one")
-    assert archive.trouble is Trouble.WRONG_PASSWORD
+    assert archive.trouble is FailureCode.WRONG_PASSWORD
 
 
 def test_a_password_that_overrides_the_right_one_is_named(archive):
@@ -202,7 +206,7 @@ def test_a_folder_that_is_not_shared_gets_no_backup(tmp_path, url):
     archive = Archive(tmp_path)
     archive.use(url.format(tmp_path))
     assert archive.run("echo one")
-    assert archive.trouble is Trouble.NOT_SHARED
+    assert archive.trouble is FailureCode.NOT_SHARED
     assert sorted(os.listdir(tmp_path)) == [".holdfast-backup", "archive", "data"]
 
 
@@ -213,7 +217,7 @@ def test_a_full_repository_is_told(tmp_path, request):
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=2M", "none", tmp_path], check=True)
     request.addfinalizer(lambda: subprocess.run(["umount", "--lazy", tmp_path], check=True))
     full = Archive(tmp_path).restic(stall=10)
-    assert failure_of(full.save, "file", [], [os.urandom(5 * MB)]).trouble is Trouble.FULL
+    assert failure_of(full.save, "file", [], [os.urandom(5 * MB)]).trouble is FailureCode.FULL
 
 
 @contextmanager
@@ -237,7 +241,7 @@ def test_a_lock_is_waited_for_and_one_of_a_killed_run_is_removed(archive):
     blocks = [data[at : at + 400_000] for at in range(0, len(data), 400_000)]
     with locking(archive) as other:
         impatient = archive.restic(stall=3, own=True)
-        assert failure_of(impatient.save, "file", [], blocks).trouble is Trouble.LOCKED
+        assert failure_of(impatient.save, "file", [], blocks).trouble is FailureCode.LOCKED
         assert impatient.is_whole()
         threading.Timer(2, psutil.Process(other.pid).resume).start()
         saved = archive.restic().save("file", [], blocks)
@@ -296,7 +300,7 @@ def test_a_backup_after_a_loss_of_blocks_is_whole_and_the_loss_blocks_no_prune(a
     assert is_restored(archive)
     found = {each.id: each.damaged for each in archive.backups()}
     assert (len(found), found[first.id]) == (3, True)
-    assert failure_of(archive.restic().prune).trouble is Trouble.DAMAGED
+    assert failure_of(archive.restic().prune).trouble is FailureCode.DAMAGED
     upkeep.remove(archive.restic(), [each for each in archive.backups() if each.damaged])
     assert archive.restic().is_whole()
     assert second.id in {each.id for each in archive.backups()} or found[second.id]
@@ -318,7 +322,7 @@ def test_a_damaged_backup_is_refused_by_the_check_which_changes_nothing(archive)
     archive.packs(at_least=MB)[0].unlink()
     files = sorted(archive.place.rglob("*"))
     assert "lost or damaged" in archive.restore(mode=Mode.CHECK_RESTORE)
-    assert (archive.trouble, sorted(archive.place.rglob("*"))) == (Trouble.DAMAGED, files)
+    assert (archive.trouble, sorted(archive.place.rglob("*"))) == (FailureCode.DAMAGED, files)
 
 
 def test_rest_has_one_level_of_folders_unless_there_is_a_repository_three_deep():
@@ -342,7 +346,7 @@ def test_rest_reads_the_folders_of_earlier_releases_and_makes_flat_ones(archive,
         time.sleep(1)
         why = archive.run("cat rows", check_every=1)
         if b"restic 0.14" in subprocess.check_output(["restic", "version"]):
-            assert archive.trouble is Trouble.DAMAGED
+            assert archive.trouble is FailureCode.DAMAGED
             assert f"{FOLDER}/data/" in why
             assert "move that file out of the folder" in why
         else:
@@ -360,7 +364,10 @@ def test_a_save_ends_when_the_repository_takes_no_more(archive, rclone):
             yield from iter(lambda: os.urandom(MB), b"")
 
         failure = failure_of(archive.restic(stall=5).save, "file", [], blocks())
-    assert (failure.trouble, "no answer within 5 s" in str(failure)) == (Trouble.UNREACHABLE, True)
+    assert (failure.trouble, "no answer within 5 s" in str(failure)) == (
+        FailureCode.UNREACHABLE,
+        True,
+    )
 
 
 SSH = """#!{python}
@@ -398,7 +405,10 @@ def test_a_read_that_ends_with_a_broken_pipe_is_neither_complete_nor_damage(arch
     ssh.write_text(SSH.format(python=sys.executable, folder=archive.folder))
     ssh.chmod(0o755)
     archive.use("sftp:host:.", PATH=f"{archive.folder}:{os.environ['PATH']}")
-    assert read_with(archive, backup, (archive.folder / "cut").touch).trouble is Trouble.UNREACHABLE
+    assert (
+        read_with(archive, backup, (archive.folder / "cut").touch).trouble
+        is FailureCode.UNREACHABLE
+    )
 
 
 @pytest.mark.slow
@@ -411,4 +421,4 @@ def test_a_read_through_rclone_that_is_cut_off_is_neither_complete_nor_damage(ar
         (found,) = [p for p in psutil.Process().children(recursive=True) if p.name() == "rclone"]
         found.kill()
 
-    assert read_with(archive, backup, kill_rclone).trouble is Trouble.UNREACHABLE
+    assert read_with(archive, backup, kill_rclone).trouble is FailureCode.UNREACHABLE

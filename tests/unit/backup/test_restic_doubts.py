@@ -17,7 +17,7 @@ from holdfast.agent.backup.restic_locks import is_left_behind
 from holdfast.agent.backup.restic_runner import Options
 from holdfast.agent.backup.restic_urls import URL
 from holdfast.agent.backup.rules import upkeep
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from tests.restics import current, restic  # noqa: F401
 from tests.unit.backup.archive import FOLDER, Archive, corrupt, needs_restic, wait_until
 from tests.unit.backup.shelf import Shelf
@@ -69,12 +69,14 @@ def test_files_that_the_storage_refuses_are_neither_absent_nor_lost(tmp_path):
 
         assert len(b"".join(folder().read(backup.id, "nightly"))) == 100_000
         refused[:] = [each.name for each in archive.packs()]
-        assert failure_of(list, folder().read(backup.id, "nightly")).trouble is Trouble.UNREACHABLE
-        assert failure_of(folder().has_blocks, backup.id).trouble is Trouble.UNREACHABLE
+        assert (
+            failure_of(list, folder().read(backup.id, "nightly")).trouble is FailureCode.UNREACHABLE
+        )
+        assert failure_of(folder().has_blocks, backup.id).trouble is FailureCode.UNREACHABLE
         refused[:] = os.listdir(archive.place / "index")
-        assert failure_of(folder().read_part, 1, 1).trouble is Trouble.UNREACHABLE
+        assert failure_of(folder().read_part, 1, 1).trouble is FailureCode.UNREACHABLE
         refused[:] = ["/snapshots/"]
-        assert failure_of(folder().snapshots).trouble is Trouble.UNREACHABLE
+        assert failure_of(folder().snapshots).trouble is FailureCode.UNREACHABLE
 
 
 @pytest.mark.long
@@ -86,7 +88,7 @@ def test_a_refused_file_of_blocks_is_named_and_can_be_moved_away(archive, restic
     with serving(refusing(archive.folder / "archive", [pack.name], status)) as url:
         folder = Restic(restic, {**archive.settings, URL: f"rest:{url}"}, FOLDER, Options(stall=8))
         failure = failure_of(folder.read_part, 1, 1)
-    assert failure.trouble is Trouble.UNREACHABLE
+    assert failure.trouble is FailureCode.UNREACHABLE
     (named,) = re.findall(r"refuses (\S+)\. Make it readable, or move it away", str(failure))
     assert list((archive.folder / "archive").glob(named)) == [pack]
 
@@ -105,7 +107,7 @@ def test_nothing_is_saved_or_removed_in_a_remote_folder_that_has_lost_its_config
     with rclone_serving("restic", archive.folder / "archive") as (number, _):
         archive.use(f"rest:http://127.0.0.1:{number}")
         assert "`config`" in archive.run("echo more")
-        assert archive.trouble is Trouble.DAMAGED
+        assert archive.trouble is FailureCode.DAMAGED
         new = set((flat / "keys").iterdir()) - {former}  # of restic before 0.17
         for key in (former, *new):  # it takes whichever the storage lists first
             archive.use(f"rest:http://127.0.0.1:{number}", RESTIC_KEY_HINT=key.name)
@@ -131,7 +133,7 @@ def test_no_backup_is_removed_while_a_manifest_cannot_be_read(archive):
     assert archive.run("echo two", keep={"last": 1}) == ""
     assert (archive.place / "snapshots" / former.id).exists()
     assert f"snapshots/{manifest.name[:8]}" in archive.told + archive.log
-    assert failure_of(archive.restic().length, manifest.name).trouble is Trouble.UNREACHABLE
+    assert failure_of(archive.restic().length, manifest.name).trouble is FailureCode.UNREACHABLE
     last = upkeep.readable(archive.restic())[-1]
     assert archive.run("dump", restore="cat >back", backup_id=last.short_id) == ""
     manifest.write_bytes(content)
@@ -144,7 +146,7 @@ def test_a_list_says_that_a_snapshot_cannot_be_read(tmp_path, restic):  # noqa: 
     corrupt(*shelf.root.glob(f"shop/db-0/nightly/snapshots/{lost}*"))
     found = shelf.find()
     assert [each.stored.short_id for each in found.backups] == [kept]
-    assert [f"snapshots/{lost}" in each.why for each in found.unread] == [True]
+    assert [f"snapshots/{lost}" in each.why for each in found.gaps] == [True]
 
 
 def test_the_cache_does_not_stand_in_for_the_repository(archive):
@@ -153,7 +155,7 @@ def test_the_cache_does_not_stand_in_for_the_repository(archive):
     tree = min(archive.packs(), key=lambda each: each.stat().st_size)
     corrupt(tree)
     assert failure_of(list, archive.restic(cache=cache).read(saved, "file")).trouble is (
-        Trouble.DAMAGED
+        FailureCode.DAMAGED
     )
     assert not archive.restic(cache=cache).read_part(1, 1)
     assert not tree.exists()
@@ -194,7 +196,7 @@ def test_a_lock_that_the_storage_does_not_hand_out_stays(archive, saving, monkey
     program.chmod(0o700)
     locks = os.listdir(archive.place / "locks")
     folder = Restic(str(program), {**os.environ, **archive.settings}, FOLDER, Options(stall=10))
-    assert failure_of(folder.prune).trouble is Trouble.LOCKED
+    assert failure_of(folder.prune).trouble is FailureCode.LOCKED
     assert os.listdir(archive.place / "locks") == locks
 
 

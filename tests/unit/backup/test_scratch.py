@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.agent.backup.rules.work import Mode
 from holdfast_executor.contract.encryption import ENV_SCRATCH, SCRATCH, SUBFOLDER, disk_path
 from holdfast_executor.volumes import fscrypt, subfolders
@@ -38,7 +38,7 @@ def test_a_test_restore_is_encrypted_or_does_not_run(tmp_path):
 
         archive.variables[ENV_SCRATCH] = SCRATCH
         assert "tune2fs -O encrypt" in archive.run(**trial)
-        assert archive.trouble is Trouble.UNDECIDED
+        assert archive.trouble is FailureCode.UNDECIDED
         assert [each.verified for each in archive.backups()] == [None]
 
         encrypt(sandbox / SCRATCH)

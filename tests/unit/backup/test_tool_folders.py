@@ -10,14 +10,14 @@ from types import SimpleNamespace
 import pytest
 from starlette.exceptions import HTTPException
 
-from holdfast.agent.backup.rules.trouble import Failed
+from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast.agent.backup.rules.work import Mode
 from holdfast.agent.backup.tool_folder import described
 from holdfast.api.routes.tool_folders import require_tool_folders
 from holdfast.backup import index
 from holdfast.backup.password import State
 from holdfast.core.launch.secrets import needs, tool_folders
-from holdfast.core.records.catalog import Backup, Found
+from holdfast.core.records.catalog import Backup, BackupListing
 from holdfast.secrets.delivery import Delivery, RepositoryAccess
 from holdfast.secrets.store import Unavailable
 from holdfast.service.policy.definition import of_backups
@@ -120,8 +120,8 @@ def test_no_instance_stops_or_starts_without_its_folder(known, words):
     delivery, spec = Delivery(None, None, repositories=known), shop()
     shortage = delivery.shortage(needs([spec]), 0)
 
-    assert words in shortage.of_service("shop").of(spec.pods[0], ["server"])
-    assert shortage.of_service("bank").of(spec.pods[0], ["server"]) is None
+    assert words in shortage.of_service("shop").why_tasks_wait(spec.pods[0], ["server"])
+    assert shortage.of_service("bank").why_tasks_wait(spec.pods[0], ["server"]) is None
     with pytest.raises(Unavailable, match=words):
         launched(delivery, spec)
 
@@ -136,11 +136,11 @@ def test_the_policy_judges_the_repository():
 def test_an_update_gets_no_folder_of_a_stricter_class_or_during_a_change_of_password(tmp_path):
     shelf, bank = Shelf(tmp_path), Instance()
     bank.do(data_class="strict")
-    view = SimpleNamespace(services={}, classes={}, policy=SimpleNamespace(site=STRICT))
+    view = SimpleNamespace(services={}, classes={}, admission_policy=SimpleNamespace(site=STRICT))
     context = SimpleNamespace(source=SimpleNamespace(view=view), many=False)
     context.backup_store = shelf.store
-    found = Found((Backup("archive", bank.backups()[0]),))
-    context.find_backups = lambda _, maker: found if maker else Found()
+    found = BackupListing((Backup("archive", bank.backups()[0]),))
+    context.find_backups = lambda _, maker: found if maker else BackupListing()
 
     asyncio.run(require_tool_folders(context, shop()))
     with pytest.raises(HTTPException, match="has the class strict"):

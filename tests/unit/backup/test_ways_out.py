@@ -8,9 +8,9 @@ from contextlib import suppress
 import pytest
 
 from holdfast.agent.backup import restic_locks
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.backup import restic as scheduler_side
-from holdfast.core.records.backups import BackupRecord, Seen
+from holdfast.core.records.backups import BackupRecord, BackupSearchResult
 from tests.cluster.running_service import wait_until
 from tests.restics import restic  # noqa: F401
 from tests.unit.backup.archive import needs_restic, needs_root
@@ -47,11 +47,11 @@ def test_a_full_disk_is_named_and_a_few_megabytes_are_enough_to_delete(tmp_path,
 
     assert "is full" in shelf.look()["archive"]
     with pytest.raises(Failed, match="free a few MB") as refused:
-        shelf.store.remove(shelf.find().with_id(old))
-    assert refused.value.trouble is Trouble.FULL
+        shelf.store.remove(shelf.find().find_by_id(old))
+    assert refused.value.trouble is FailureCode.FULL
 
     (small_disk / "other").unlink()
-    assert shelf.store.remove(shelf.find().with_id(old)) == ""
+    assert shelf.store.remove(shelf.find().find_by_id(old)) == ""
     assert shutil.disk_usage(small_disk).free > 10 << 20
     assert shelf.look() == {}
 
@@ -102,11 +102,11 @@ def test_the_core_learns_of_a_deletion_without_waiting_for_the_next_look(tmp_pat
     records = {"backup-nightly": BackupRecord("backup-nightly", 1.0, {"db-0": 2.0})}
     shelf.run(service(), backups=records)
     shelf.store.watch.step(shelf.events.append, 0.0)
-    assert list(shelf.events[-1].seen.values()) == [Seen(2.0, 2.0)]
+    assert list(shelf.events[-1].seen.values()) == [BackupSearchResult(2.0, 2.0)]
 
-    shelf.store.remove(shelf.find().with_id(only))
+    shelf.store.remove(shelf.find().find_by_id(only))
     shelf.store.watch.step(shelf.events.append, 1.0)
-    assert list(shelf.events[-1].seen.values()) == [Seen(2.0, 0.0)]
+    assert list(shelf.events[-1].seen.values()) == [BackupSearchResult(2.0, 0.0)]
 
 
 def test_the_core_learns_of_a_trouble_that_a_listing_has_met(tmp_path):
@@ -114,6 +114,6 @@ def test_the_core_learns_of_a_trouble_that_a_listing_has_met(tmp_path):
     shelf.back_up(DB0)
     shelf.store.watch.step(shelf.events.append, 0.0)
     (shelf.root / DB0 / "config").unlink()
-    assert shelf.store.find(service()).unread
+    assert shelf.store.find(service()).gaps
     shelf.store.watch.step(shelf.events.append, 1.0)
     assert "has lost" in shelf.events[-1].troubles["archive"]

@@ -6,11 +6,11 @@ from concurrent.futures import Future
 import pytest
 
 from holdfast.agent.backup.rules.contents import NEEDS_MANIFEST
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.backup import restic
 from holdfast.backup.password import Change, Progress, State
-from holdfast.core import orders as od
-from holdfast.core.records.catalog import Found, Unread
+from holdfast.core import operator_commands as od
+from holdfast.core.records.catalog import BackupListing, ListingGap
 from holdfast_cli.data import backup_password
 from holdfast_cli.errors import NotFound
 from tests.cluster.running_service import wait_until
@@ -25,7 +25,7 @@ NEW = backup_of("cccccccc", at=3, manifest=manifest_of("c", **SAID))
 DAMAGED = backup_of("bbbbbbbb", at=2, manifest=manifest_of("b"), verified=False, damaged=True)
 OLD = backup_of("aaaaaaaa", at=1, manifest=manifest_of("a"))
 BROKEN = backup_of("dddddddd", at=4, tags=(NEEDS_MANIFEST,))
-ALL = Found((NEW, DAMAGED, OLD), incomplete=(BROKEN,))
+ALL = BackupListing((NEW, DAMAGED, OLD), incomplete=(BROKEN,))
 
 
 @pytest.fixture
@@ -55,8 +55,8 @@ def test_the_list_tells_what_is_damaged_incomplete_or_the_last_of_its_data(holdf
 
 
 def test_what_cannot_be_read_is_no_success_and_no_empty_list(holdfast, shelf):
-    shelf.found = Found(
-        unread=(Unread("archive", Trouble.WRONG_PASSWORD, "wrong password", "db-1"),)
+    shelf.found = BackupListing(
+        gaps=(ListingGap("archive", FailureCode.WRONG_PASSWORD, "wrong password", "db-1"),)
     )
 
     plain, as_json = holdfast("list"), holdfast("list", "--json")
@@ -161,7 +161,9 @@ def test_an_id_with_a_service_is_explained(run, source, words):
 
 
 def test_a_repository_that_answers_is_not_called_unreadable(holdfast, shelf):
-    shelf.found = Found(unread=(Unread("archive", Trouble.NO_SUCH_BACKUP, "it has none", "db-1"),))
+    shelf.found = BackupListing(
+        gaps=(ListingGap("archive", FailureCode.NO_SUCH_BACKUP, "it has none", "db-1"),)
+    )
     result = holdfast("list")
     assert result.stderr == "Repository archive lacks backups: db-1: it has none\n"
     assert result.exit_code == 6

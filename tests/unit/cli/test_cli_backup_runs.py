@@ -7,9 +7,9 @@ import pytest
 
 from holdfast.agent.backup.rules.backing_up import made_line
 from holdfast.agent.backup.rules.caveats import Caveat, Noticed
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast_cli.display import watch
 from holdfast_executor.contract.progress import Progress
 from tests.unit.api.serving import client_of
@@ -59,7 +59,7 @@ def then(world, source, monkeypatch):
 def test_it_waits_for_backups_that_began_after_it_and_prints_their_ids(world, then, run):
     world.now += 60
     succeed(world, 0, "0000000a"), started(world, 1)
-    world.order(od.Verb.PLAN_START, PLAN, by="ann")
+    world.order(od.CommandVerb.PLAN_START, PLAN, by="ann")
     left = then(
         lambda: succeed(world, 0, "aaaaaaaa"),
         lambda: world.step(after=60.0),  # the schedule's next run takes the place of this one
@@ -74,7 +74,7 @@ def test_it_waits_for_backups_that_began_after_it_and_prints_their_ids(world, th
 
 @pytest.mark.parametrize("method", ["snapshot: stop"])
 def test_it_waits_for_the_servers_that_the_backup_has_stopped(world, then, run):
-    world.order(od.Verb.PLAN_START, PLAN, by="ann")
+    world.order(od.CommandVerb.PLAN_START, PLAN, by="ann")
     for index in (0, 0, 1, 1):  # each checks the repository before its server stops
         succeed(world, index)
     left = then(lambda: None, lambda: None, world.settle)
@@ -84,14 +84,14 @@ def test_it_waits_for_the_servers_that_the_backup_has_stopped(world, then, run):
 @pytest.mark.parametrize("method", ["snapshot: stop"])
 def test_a_run_says_why_it_waits(world, then, run):
     world.lose(world.agent_of("db-1-server").number)
-    world.order(od.Verb.PLAN_START, PLAN, by="ann")
+    world.order(od.CommandVerb.PLAN_START, PLAN, by="ann")
     world.settle(2)
     then()
     assert "waiting  it has its turn when db-1 serves again" in run("backup", "runs").stdout
 
 
 def test_bytes_rate_and_time_left_are_shown_now_and_then(world, then, run, monkeypatch):
-    world.order(od.Verb.PLAN_START, PLAN, by="ann")
+    world.order(od.CommandVerb.PLAN_START, PLAN, by="ann")
     started(world, 0)
     progress = Progress("save", 4_000_000, 9_000_000, 500_000.0, 0.0)
     world.step(ev.ProgressReported(world.task("db-0", PLAN).id, progress))
@@ -105,9 +105,9 @@ def test_bytes_rate_and_time_left_are_shown_now_and_then(world, then, run, monke
 
 
 def test_it_fails_with_instance_and_cause(world, then, run, source):
-    world.order(od.Verb.PLAN_START, PLAN, by="ann")
+    world.order(od.CommandVerb.PLAN_START, PLAN, by="ann")
     then(
-        lambda: fail(world, 0, Trouble.WRONG_PASSWORD, "wrong password"),
+        lambda: fail(world, 0, FailureCode.WRONG_PASSWORD, "wrong password"),
         lambda: succeed(world, 1, "bbbbbbbb"),
     )
     result = run("backup", "now", "--watch", "--timeout", "60")
@@ -127,9 +127,9 @@ def test_it_fails_with_instance_and_cause(world, then, run, source):
 
 
 def test_a_test_restore_that_was_not_carried_out_has_not_passed(world, then, run):
-    world.order(od.Verb.PLAN_INTERRUPT, PLAN)
-    world.order(od.Verb.PLAN_START, VERIFY, by="ann")
-    then(lambda: succeed(world, 0), lambda: fail(world, 1, Trouble.FULL, "no room"))
+    world.order(od.CommandVerb.PLAN_INTERRUPT, PLAN)
+    world.order(od.CommandVerb.PLAN_START, VERIFY, by="ann")
+    then(lambda: succeed(world, 0), lambda: fail(world, 1, FailureCode.FULL, "no room"))
     result = run("backup", "verify", "--watch", "--timeout", "60")
     assert (result.exit_code, "db-1: it failed: no room" in result.stderr) == (6, True)
     assert "backup-nightly is suspended" in run("backup", "runs").stderr
@@ -137,7 +137,7 @@ def test_a_test_restore_that_was_not_carried_out_has_not_passed(world, then, run
 
 def test_a_warning_is_shown_until_a_later_backup_is_without_it(world, then, run):
     line = made_line("aaaaaaaa", "db-0", "5 bytes", [Noticed(Caveat.KEEP_FAILED, "denied")])
-    world.order(od.Verb.PLAN_START, PLAN, by="ann")
+    world.order(od.CommandVerb.PLAN_START, PLAN, by="ann")
     started(world, 0)
     then(lambda: end_with(world, task(0), 0, line), lambda: succeed(world, 1))
     watched = run("backup", "now", "--watch", "--timeout", "60")
@@ -148,9 +148,9 @@ def test_a_warning_is_shown_until_a_later_backup_is_without_it(world, then, run)
     (shown,) = json.loads(run("backup", "runs", "--json").stdout)["runs"]
     codes = [[each["code"] for each in result["warnings"]] for result in shown["instances"]]
     assert codes == [["keep-failed"], []]
-    world.order(od.Verb.PLAN_START, PLAN, by="ann")
-    fail(world, 0, Trouble.WRONG_PASSWORD), succeed(world, 1)
+    world.order(od.CommandVerb.PLAN_START, PLAN, by="ann")
+    fail(world, 0, FailureCode.WRONG_PASSWORD), succeed(world, 1)
     assert "keep-failed" in notes(world)
-    world.order(od.Verb.PLAN_START, PLAN, by="ann")
+    world.order(od.CommandVerb.PLAN_START, PLAN, by="ann")
     succeed(world, 0)
     assert "keep-failed" not in notes(world)

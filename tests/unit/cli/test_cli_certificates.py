@@ -3,7 +3,7 @@
 import json
 from dataclasses import replace
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast_cli.admin import certificates
 from tests.unit.api.pictures import NOW, Source, with_certificates
 from tests.unit.cli.conftest import Run
@@ -29,7 +29,7 @@ def test_expired_certificates_are_marked(run, source, monkeypatch):
 
 
 def test_a_new_service_has_not_had_an_expiring_authority_for_months(run, source):
-    source.view = replace(with_certificates(), begun=NOW - 60)
+    source.view = replace(with_certificates(), core_started_at=NOW - 60)
     found = json.loads(run("conditions", "--json").stdout)["conditions"]
     (since,) = (each["since"] for each in found if each["code"] == "authority-expiring")
     assert NOW - 3600 < since <= NOW

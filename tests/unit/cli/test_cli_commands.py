@@ -8,13 +8,13 @@ import pytest
 import requests
 from click.testing import Result
 
-from holdfast.core import orders as od
-from holdfast.core.orders import Verb
-from holdfast.core.records.causes import reported
+from holdfast.core import operator_commands as od
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.causes import plain_cause
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.uninstall import Uninstalling
-from holdfast.core.recovery.decision import Choice, RecoveryDecision
+from holdfast.core.recovery.decision import RecoveryChoice, RecoveryDecision
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
@@ -107,7 +107,7 @@ def test_plan_show_is_a_tree_with_statuses_and_reasons(run: Run) -> None:
 
 
 def test_plan_show_shows_errors(run: Run, source: Source) -> None:
-    failed = plan("deploy", Status.COMPLETE, errors=("user: must not change",))
+    failed = plan("deploy", PlanStatus.COMPLETE, errors=("user: must not change",))
     source.view = replace(well(), plans=(failed,))
     result = run("plan", "show", "deploy")
     assert result.exit_code == 0
@@ -132,7 +132,8 @@ def test_a_disaster_is_told_above_the_pods(run: Run, source: Source) -> None:
 def test_long_lines_are_not_folded_where_there_is_no_terminal(run: Run, source: Source) -> None:
     long = "x" * 300
     source.view = replace(
-        well(), pods={"etcd-0": pod(0, task(TaskState.FAILED, message=reported(long), ready=False))}
+        well(),
+        pods={"etcd-0": pod(0, task(TaskState.FAILED, message=plain_cause(long), ready=False))},
     )
     assert any(long in line for line in run("pod", "status", "etcd-0").stdout.splitlines())
 
@@ -200,10 +201,15 @@ def test_health_tells_scripts_by_its_exit_code(
 
 @pytest.mark.parametrize(
     ("status", "code"),
-    [(Status.DELAYED, 6), (Status.WAITING, 6), (Status.STARTED, 6), (Status.COMPLETE, 0)],
+    [
+        (PlanStatus.DELAYED, 6),
+        (PlanStatus.WAITING, 6),
+        (PlanStatus.STARTED, 6),
+        (PlanStatus.COMPLETE, 0),
+    ],
 )
 def test_an_instance_that_is_down_is_trouble(
-    run: Run, source: Source, status: Status, code: int
+    run: Run, source: Source, status: PlanStatus, code: int
 ) -> None:
     deploy, *_ = well().plans
     step = replace(deploy.phases[0].steps[0], status=status)
@@ -368,9 +374,9 @@ def test_what_becomes_of_failed_instances(run: Run, source: Source) -> None:
     why = "agent host-1 is unreachable"
     source.view = replace(
         source.view,
-        verdicts={
-            "etcd-0": RecoveryDecision("etcd-0", Choice.ASK, why, 0.0),
-            "etcd-1": RecoveryDecision("etcd-1", Choice.REPLACE, why, 0.0, 1_700_000_100.0),
+        recovery_decisions={
+            "etcd-0": RecoveryDecision("etcd-0", RecoveryChoice.ASK, why, 0.0),
+            "etcd-1": RecoveryDecision("etcd-1", RecoveryChoice.REPLACE, why, 0.0, 1_700_000_100.0),
         },
     )
     assert lines(run("pod", "status"))[-3:] == [
@@ -385,8 +391,12 @@ def test_what_becomes_of_failed_instances(run: Run, source: Source) -> None:
 
 def broken(source: Source) -> None:
     why = "agent host-1 is unreachable"
-    verdict = RecoveryDecision("etcd-0", Choice.ASK, why, 0.0, cause=FailureCause.UNREACHABLE)
-    source.view = replace(source.view, verdicts={"etcd-0": verdict}, disaster="2 of 3 were lost")
+    verdict = RecoveryDecision(
+        "etcd-0", RecoveryChoice.ASK, why, 0.0, cause=FailureCause.UNREACHABLE
+    )
+    source.view = replace(
+        source.view, recovery_decisions={"etcd-0": verdict}, disaster="2 of 3 were lost"
+    )
 
 
 def test_recover_shows_and_asks_for_the_name(run: Run, source: Source) -> None:
@@ -417,7 +427,7 @@ def test_recover_gives_up_what_was_named(
 def test_recover_does_the_rest_while_one_waits_for_its_agent(run: Run, source: Source) -> None:
     broken(source)
     paused = {"recovery": PlanOverrides("recovery", interrupted=True)}
-    source.view = replace(source.view, orders=paused)
+    source.view = replace(source.view, plan_overrides=paused)
     assert run("recover", typed="\ny\n").exit_code == 0
     (given,) = source.commands
     assert given == od.Recover("all", ("plan continue recovery",))
@@ -440,7 +450,7 @@ def test_recover_for_programs(run: Run, source: Source) -> None:
     result = run("recover", "--yes", "--yes-empty", "etcd-0", "--json")
     assert result.exit_code == 0
     assert json.loads(result.stdout)["message"] == "recover all"
-    assert [given.verb for given in source.commands] == [Verb.RECOVER]
+    assert [given.verb for given in source.commands] == [CommandVerb.RECOVER]
 
 
 def test_nothing_to_recover(run: Run, source: Source) -> None:
@@ -475,7 +485,9 @@ def test_what_waits_is_no_reason_to_say_that_all_is_well(run: Run, source: Sourc
 def test_the_only_backup_needs_no_name(run: Run, source: Source) -> None:
     def define(*names: str) -> None:
         kinds = (f"{kind}-{name}" for name in names for kind in ("backup", "verify"))
-        source.view = replace(all_well(), plans=tuple(plan(each, Status.PENDING) for each in kinds))
+        source.view = replace(
+            all_well(), plans=tuple(plan(each, PlanStatus.PENDING) for each in kinds)
+        )
 
     define("nightly", "weekly")
     assert "backups in svc.yml: nightly, weekly" in run("backup", "now").stderr

@@ -7,9 +7,9 @@ from dataclasses import replace
 import click
 import pytest
 
-from holdfast.agent.backup.rules.trouble import Trouble
-from holdfast.core import orders as od
-from holdfast.core.records.catalog import Found, Unread
+from holdfast.agent.backup.rules.failure_codes import FailureCode
+from holdfast.core import operator_commands as od
+from holdfast.core.records.catalog import BackupListing, ListingGap
 from holdfast.service.load import loads
 from holdfast_cli import ids
 from holdfast_cli.client.connection import Connection
@@ -88,7 +88,7 @@ def sent(monkeypatch):
 
 def retire(live):
     (volume,) = live.world.volumes("db-1")
-    assert live.world.order(od.Verb.POD_REPLACE, "db-1") == 200
+    assert live.world.order(od.CommandVerb.POD_REPLACE, "db-1") == 200
     live.world.settle()
     return volume.id
 
@@ -99,7 +99,7 @@ def printed(result):
 
 @pytest.mark.parametrize("line", DRY_RUNS)
 def test_a_dry_run_says_what_would_happen_and_only_reads(live, sent, line):
-    live.found = Found((backup_of("1a2b3c4d"),))
+    live.found = BackupListing((backup_of("1a2b3c4d"),))
     words = line.format(old=retire(live))
     told, document = live.run(f"{words} --dry-run"), live.run(f"{words} --dry-run --json")
     assert (told.exit_code, DRY_RUNS[line] in told.stdout, sent) == (0, True, []), told.output
@@ -129,7 +129,7 @@ def test_each_command_has_a_dry_run_or_is_harmless():
     ],
 )
 def test_a_refusal_prints_the_command_that_goes_ahead(live, sent, line, wrong):
-    live.found = Found((backup_of("1a2b3c4d"),))
+    live.found = BackupListing((backup_of("1a2b3c4d"),))
     refused = live.run(f"{line.format(old=retire(live))} {wrong}")
     assert (refused.exit_code, sent) == (2 if wrong else 1, []), refused.output
     live.run(printed(refused))
@@ -159,7 +159,7 @@ def test_recover_needs_the_name_of_the_only_copy(run, source, sent):
 
 
 def test_the_last_backup_needs_the_name_of_its_instance(live):
-    live.found = Found((backup_of("1a2b3c4d"),))
+    live.found = BackupListing((backup_of("1a2b3c4d"),))
     refused = live.run("backup delete 1a2b --confirm 1a2b")
     assert (refused.exit_code, "--confirm db-0" in refused.stderr) == (5, True)
     assert live.run("backup delete latest --confirm db-0").exit_code == 4
@@ -171,7 +171,7 @@ def test_several_volumes_are_destroyed_only_if_each_is_named_and_unused(live, se
     assert live.run(f"volumes destroy {one} {used} --confirm {one},{used}").exit_code == 5
     assert sent == []
     assert live.run(f"volumes destroy --retired --confirm {one},{two}").exit_code == 0
-    assert set(live.world.core.ledger.intents) == {one, two}
+    assert set(live.world.core.ledger.destroy_intents) == {one, two}
 
 
 @pytest.mark.parametrize("volume", ["", "volume: {path: data, type: ROOT, size: 100}"])
@@ -234,19 +234,21 @@ def new(**changes):
     ],
 )
 def test_which_backup_is_restored(live, backups, words, code, said):
-    live.found = Found(backups)
+    live.found = BackupListing(backups)
     result = live.run(f"restore {words} --dry-run")
     assert (result.exit_code, said in result.output) == (code, True), result.output
 
 
 def test_the_command_that_goes_ahead_names_the_backup_that_was_shown(live):
-    live.found = Found((NEW, OLD))
+    live.found = BackupListing((NEW, OLD))
     result = live.run("restore --time latest latest --dry-run")
     assert "restore --time latest bbbbbbbb --confirm db-0" in result.output
 
 
 def test_latest_needs_all_repositories(live):
-    live.found = Found((OLD,), unread=(Unread("second", Trouble.UNREACHABLE, "no answer"),))
+    live.found = BackupListing(
+        (OLD,), gaps=(ListingGap("second", FailureCode.UNREACHABLE, "no answer"),)
+    )
     assert live.run("restore latest --confirm db-0").exit_code == 6
 
 
@@ -255,7 +257,7 @@ def test_latest_skips_a_run_that_lacks_an_instance(live):
     live.world.start(loads(text, source="svc.yml", read_template=str, environment={}))
     made = [("cccccccc", "db-0", 2), ("bbbbbbbb", "db-1", 1), ("aaaaaaaa", "db-0", 1)]
     own = {"count": 2, "installation": live.world.settle().core.view(0).framework_id}
-    live.found = Found(
+    live.found = BackupListing(
         tuple(
             backup_of(id_, instance=p, at=n, run=n, manifest=manifest_of(id_, p, run=n, **own))
             for id_, p, n in made

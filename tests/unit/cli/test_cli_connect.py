@@ -27,13 +27,15 @@ WITH_CLIENTS = replace(
 def view_of(leader="etcd-1", name=SERVICE.name, **tasks):
     pods = {f"etcd-{n}": pod(n, tasks.get(f"task{n}", task())) for n in range(3)}
     service = replace(WITH_CLIENTS, name=name)
-    return replace(all_well(), service=service, pods=pods, roles={"primary": RoleStatus(leader)})
+    return replace(
+        all_well(), service=service, pods=pods, endpoint_roles={"primary": RoleStatus(leader)}
+    )
 
 
 @pytest.fixture(scope="module")
 def served():
     source = Source()
-    leaders = SimpleNamespace(leader=lambda service, name: source.view.roles[name].leader)
+    leaders = SimpleNamespace(leader=lambda service, name: source.view.endpoint_roles[name].leader)
     with serving(single_app(source, leaders=leaders)) as url:
         yield source, url
 
@@ -89,7 +91,7 @@ def test_a_ready_instance_is_preferred_but_any_that_runs_will_do(run, source, op
 def test_a_service_without_that_client_says_what_to_do(run, source):
     none = run("connect")
     assert (none.exit_code, "clients:\n  NAME:\n    pod: etcd\n" in none.stderr) == (4, True)
-    source.view = replace(source.view, held=True)
+    source.view = replace(source.view, ready_made_update_waits=True)
     assert "waits for your update" in run("connect").stderr
     source.view = view_of()
     assert (

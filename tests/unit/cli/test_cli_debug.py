@@ -6,8 +6,8 @@ from collections.abc import Callable
 import pytest
 from click.testing import Result
 
-from holdfast.core import orders as od
-from holdfast.core.orders import Verb
+from holdfast.core import operator_commands as od
+from holdfast.core.operator_commands import CommandVerb
 from tests.unit.api.pictures import Source, answered
 
 Run = Callable[..., Result]
@@ -70,7 +70,7 @@ def test_the_former_names_are_hidden(run: Run) -> None:
 
 def test_refresh_cache_is_an_order(run: Run, source: Source) -> None:
     result = run("debug", "state", "refresh_cache")
-    assert (result.exit_code, result.stdout) == (0, f"{Verb.STATE_REFRESH} records\n")
+    assert (result.exit_code, result.stdout) == (0, f"{CommandVerb.STATE_REFRESH} records\n")
     assert source.commands == [od.RefreshState("records")]
     source.reply = answered(409, message="another scheduler leads")
     assert run("debug", "state", "refresh-cache").exit_code == 5

@@ -329,7 +329,9 @@ def test_what_was_deployed_last_is_possible_again_unless_more_has_a_place(
     monkeypatch.setenv("COUNT", "2")
     former = load(deployed, {"COUNT": "2"})
     id_ = config_id(former)
-    source.view = replace(source.view, deployed=id_, configs={**source.view.configs, id_: former})
+    source.view = replace(
+        source.view, deployed_config_id=id_, configs={**source.view.configs, id_: former}
+    )
     assert actions(run, deployed)[1][0]["path"] == "pods.db.count"
     placed = {name: pod for name, pod in source.view.pods.items() if name != "db-2"}
     source.view = replace(source.view, pods=placed)

@@ -6,7 +6,7 @@ import pytest
 import requests
 from click.shell_completion import ShellComplete
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast_cli import dcos
 from holdfast_cli.earlier_releases.names import without_quorum
 from holdfast_cli.main import main

@@ -13,7 +13,7 @@ import pytest
 from click.testing import Result
 
 from holdfast.api.auth.credentials_file import CredentialsFile
-from holdfast.engine.event_log import Kind
+from holdfast.engine.event_log import EventLogKind
 from holdfast_cli.client.connection import Connection
 from holdfast_cli.errors import Unknown
 from tests.unit.api.pictures import NOW, Source
@@ -27,7 +27,9 @@ FOLLOWED = (
 
 
 def test_events_are_told_the_oldest_first(run: Run, source: Source) -> None:
-    source.events.append(Kind.COMMAND, NOW, "no such plan", by=None, what="plan y", status=404)
+    source.events.append(
+        EventLogKind.COMMAND, NOW, "no such plan", by=None, what="plan y", status=404
+    )
     shown = run("events", "--limit", "1000").stdout.splitlines()
     ordered = next(n for n, line in enumerate(shown) if "command plan x by ann: stored" in line)
     decided = next(n for n, line in enumerate(shown) if "decision declined 2 offers" in line)
@@ -80,8 +82,10 @@ class Followed:
 def test_events_are_followed_as_lines_of_json(url: str, source: Source) -> None:
     with Followed("--url", url, "events", "--kind", "decision") as followed:
         followed.text()  # what was there before
-        source.events.append(Kind.COMMAND, time.time(), "another kind", what="plan x", status=200)
-        source.events.append(Kind.DECISION, time.time(), "just now")
+        source.events.append(
+            EventLogKind.COMMAND, time.time(), "another kind", what="plan x", status=200
+        )
+        source.events.append(EventLogKind.DECISION, time.time(), "just now")
         assert followed.text() == "just now"
 
 
@@ -95,14 +99,14 @@ def test_following_goes_on_after_a_restart_where_it_was(monkeypatch) -> None:
         url = first.enter_context(serving(app, port=port))
         followed = following.enter_context(Followed("--url", url, "events"))
         followed.text()
-        source.events.append(Kind.DECISION, time.time(), "before")
+        source.events.append(EventLogKind.DECISION, time.time(), "before")
         assert followed.text() == "before"
         first.close()
         assert "Reconnecting." in followed.told()
-        source.events.append(Kind.DECISION, time.time(), "meanwhile")
+        source.events.append(EventLogKind.DECISION, time.time(), "meanwhile")
         with serving(app, port=port):
             assert followed.text() == "meanwhile"
-            source.events.append(Kind.DECISION, time.time(), "after")
+            source.events.append(EventLogKind.DECISION, time.time(), "after")
             assert followed.text() == "after"
 
 

@@ -3,14 +3,14 @@
 import pytest
 
 from holdfast.api.routes import pod_bodies
-from holdfast.core.records.writers import Writer
+from holdfast.core.records.external_writers import PossibleWriter
 
 
 @pytest.fixture(autouse=True)
 def writer(monkeypatch):
-    found = Writer("etcd-0", "10.0.0.7", ("d/v_0",), ("task",), unreachable=True, since=0.0)
+    found = PossibleWriter("etcd-0", "10.0.0.7", ("d/v_0",), ("task",), unreachable=True, since=0.0)
     monkeypatch.setattr(pod_bodies, "unreachable_writers", lambda *_: [found])
-    monkeypatch.setattr(pod_bodies, "loss_of", lambda *_: None)
+    monkeypatch.setattr(pod_bodies, "loss_by_replacement", lambda *_: None)
 
 
 def test_replace_asks_for_the_name(run, source):
@@ -18,7 +18,7 @@ def test_replace_asks_for_the_name(run, source):
     assert "may still run on 10.0.0.7 and write to the external volume d/v_0" in refused.output
     assert (refused.exit_code, source.commands) == (1, [])
     assert run("pod", "replace", "etcd-0", typed="etcd-0\n").exit_code == 0
-    assert [(given.stopped, given.arguments()) for given in source.commands] == [
+    assert [(given.stopped, given.journal_arguments()) for given in source.commands] == [
         (("etcd-0",), ["stopped"])
     ]
 
@@ -27,6 +27,6 @@ def test_replace_asks_for_the_name(run, source):
 def test_the_option_must_name_the_instance(run, source, verb):
     assert run("pod", verb, "etcd-0", "--yes-stopped", "etcd-1").exit_code == 2
     assert run("pod", verb, "etcd-0", "--yes-stopped", "etcd-0").exit_code == 0
-    assert [(given.stopped, given.arguments()) for given in source.commands] == [
+    assert [(given.stopped, given.journal_arguments()) for given in source.commands] == [
         (("etcd-0",), ["stopped"])
     ]

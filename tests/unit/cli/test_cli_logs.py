@@ -9,7 +9,7 @@ from holdfast.mesos.agent_api import NoAnswer
 from holdfast.mesos.sandbox import Output, OutputWanted
 from holdfast_cli.main import main
 from tests.unit.api.agents import ToldAgents
-from tests.unit.api.pictures import BY_ORDER, NOW, Source, pod, task, well
+from tests.unit.api.pictures import NOW, REPLACED_BY_OPERATOR, Source, pod, task, well
 from tests.unit.api.serving import serving, single_app
 
 
@@ -61,7 +61,9 @@ def test_it_fails_if_nothing_can_be_read() -> None:
 
 def test_a_former_instance_is_shown_until_the_new_one_is_launched() -> None:
     view = well()
-    former = Retired("retired-2", pod(0, task(stopping=BY_ORDER)), BY_ORDER, NOW)
+    former = Retired(
+        "retired-2", pod(0, task(stop_cause=REPLACED_BY_OPERATOR)), REPLACED_BY_OPERATOR, NOW
+    )
     new = replace(pod(0), reservation=None, tasks=())
     view = replace(view, retired={former.id: former})
     agents = ToldAgents(lambda wanted: Output("launch", f"on {wanted.agent_id}\n", 7))

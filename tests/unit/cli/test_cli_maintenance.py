@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.orders import Verb
-from holdfast.core.records.maintenance import Answered, Cordon, Window
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.maintenance import Cordon, InverseOfferAnswer, MaintenanceWindow
 from holdfast.core.roles.status import RoleStatus
-from holdfast.core.view import Upkeep
+from holdfast.core.view import MaintenanceState
 from holdfast.service.disruption_model import DisruptionCheck
 from tests.commands import command_for
 from tests.unit.api.pictures import NOW, SERVICE, Source, drained, well
@@ -17,10 +17,12 @@ DRAINS = "Draining an agent in Mesos stops its tasks immediately"
 
 
 def closed(source: Source, *down: str) -> None:
-    window = Window("agent-2", NOW, None)
-    answers = {"agent-2": Answered(window, "host-2", "too many")}
+    window = MaintenanceWindow("agent-2", NOW, None)
+    answers = {"agent-2": InverseOfferAnswer(window, "host-2", "too many")}
     cordons = {"host-1": Cordon("host-1", NOW)}
-    source.view = replace(well(), upkeep=Upkeep(cordons, answers, dict.fromkeys(down, False)))
+    source.view = replace(
+        well(), maintenance=MaintenanceState(cordons, answers, dict.fromkeys(down, False))
+    )
 
 
 def test_hosts_in_maintenance_are_shown(run: Run, source: Source) -> None:
@@ -60,7 +62,7 @@ def test_the_check_tells_scripts_by_its_exit_code(run: Run, source: Source) -> N
 
 def test_the_check_says_when_the_service_would_be_down(run, source):
     assert run("maintenance", "check", "host-1", "--no-downtime").exit_code == 0
-    source.view = replace(well(), roles={"primary": RoleStatus("etcd-0")})
+    source.view = replace(well(), endpoint_roles={"primary": RoleStatus("etcd-0")})
     assert "Note: etcd-0 leads primary" in run("maintenance", "check", "host-1").stdout
     source.view = replace(
         well(), service=replace(SERVICE, pods=(replace(SERVICE.pods[0], count=1),))
@@ -101,7 +103,9 @@ def test_a_disruption_check_that_was_not_asked_is_told(run: Run, source: Source)
 
 
 def test_nothing_is_called_safe_while_no_instance_is_ready(run, source):
-    source.view = replace(well(), upkeep=Upkeep(unready={"etcd-0", "etcd-1", "etcd-2"}))
+    source.view = replace(
+        well(), maintenance=MaintenanceState(unready={"etcd-0", "etcd-1", "etcd-2"})
+    )
     told = run("maintenance", "check", "host-1").stdout
     assert "No longer ready: etcd-1, etcd-2." in told
     assert "Safe" not in told
@@ -118,17 +122,22 @@ def test_the_plan_names_batches(run: Run, source: Source) -> None:
 
 
 @pytest.mark.parametrize(
-    ("word", "verb"), [("start", Verb.MAINTENANCE_START), ("end", Verb.MAINTENANCE_END)]
+    ("word", "verb"),
+    [("start", CommandVerb.MAINTENANCE_START), ("end", CommandVerb.MAINTENANCE_END)],
 )
-def test_a_host_is_closed_and_opened(run: Run, source: Source, word: str, verb: Verb) -> None:
+def test_a_host_is_closed_and_opened(
+    run: Run, source: Source, word: str, verb: CommandVerb
+) -> None:
     assert run("maintenance", word, "host-1").exit_code == 0
     assert source.commands == [command_for(verb, "host-1")]
 
 
 @pytest.mark.parametrize(
     ("arguments", "verb"),
-    [(("restart",), Verb.POD_RESTART), (("replace", "--yes"), Verb.POD_REPLACE)],
+    [(("restart",), CommandVerb.POD_RESTART), (("replace", "--yes"), CommandVerb.POD_REPLACE)],
 )
-def test_force_insists(run: Run, source: Source, arguments: tuple[str, ...], verb: Verb) -> None:
+def test_force_insists(
+    run: Run, source: Source, arguments: tuple[str, ...], verb: CommandVerb
+) -> None:
     assert run("pod", *arguments, "etcd-0", "--force").exit_code == 0
     assert source.commands == [command_for(verb, "etcd-0", force=True)]

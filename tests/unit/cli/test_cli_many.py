@@ -19,7 +19,7 @@ from holdfast.core.conditions import summary
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.launch.inputs import LaunchSettings
-from holdfast.engine.event_log import Kind
+from holdfast.engine.event_log import EventLogKind
 from holdfast.engine.loop import Engine
 from holdfast.state.memory import MemoryStore
 from holdfast_cli.main import main
@@ -51,7 +51,7 @@ def engine() -> Iterator[Engine]:
     settings = LaunchSettings("http://s/e.pyz", "s", 8080, "0" * 64)
     core = FrameworkScheduler({}, FRAMEWORK, settings, lambda: next(ids), 0.0, scheduler="ours")
 
-    def ask(question: ef.Question) -> None:
+    def ask(question: ef.ExternalRequest) -> None:
         raise AssertionError("there are neither agents nor checks")
 
     class WithoutTasks(MadeUpMaster):
@@ -102,7 +102,7 @@ def test_who_gave_an_order_is_known_of_each_service(
         assert client.post(path).status_code == 401
         ann = {"Authorization": "Bearer token-of-ann"}
         assert client.post(path, headers=ann).status_code == 200
-    given = engine.events_of("/team/web").after(0, (Kind.COMMAND,))[-1]
+    given = engine.events_of("/team/web").after(0, (EventLogKind.COMMAND,))[-1]
     assert (given.what, given.by) == ("plan interrupt deploy", "ann")
 
 

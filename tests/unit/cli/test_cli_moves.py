@@ -8,12 +8,12 @@ from types import SimpleNamespace
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.core import orders as od
-from holdfast.core.conditions.moves import _not_started, of_moves
-from holdfast.core.progress.evacuations import copies_on
-from holdfast.core.progress.moves import state_of
+from holdfast.core import operator_commands as od
+from holdfast.core.conditions.moves import _not_started_condition, of_moves
+from holdfast.core.progress.evacuations import moves_using_host
+from holdfast.core.progress.moves import describe_move_state
 from holdfast.core.records.causes import Cause, CauseCode
-from holdfast.core.records.moves import Evacuation, Move, MovePhase, Session, TransferTask
+from holdfast.core.records.moves import Evacuation, Move, MovePhase, TransferSession, TransferTask
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.mesos.inventory import Inventory, Running
 from holdfast.mesos.messages import TaskState
@@ -43,7 +43,9 @@ COPYING = Move(
     *("move-1", "etcd-0", MovePhase.COPYING, NOW, NOW, "resource-volume-0", "host-1"),
     target_host="host-5",
     target=reservation(5, "volume-new"),
-    session=Session("s", 3000, TransferTask("receiver-1", "agent-5", TaskState.RUNNING, NOW)),
+    session=TransferSession(
+        "s", 3000, TransferTask("receiver-1", "agent-5", TaskState.RUNNING, NOW)
+    ),
 )
 
 
@@ -176,9 +178,9 @@ def test_a_host_is_not_empty_while_a_copy_or_any_task_of_ours_is_there():
 @pytest.mark.parametrize(("storage", "action"), [("", "moving"), ("local", "being copied")])
 def test_replicated_volumes_are_said_to_be_copied_only_in_a_conversion(storage, action):
     view = all_well()
-    pods = {**view.pods, "etcd-0": replace(view.pods["etcd-0"], replicated=("image-0",))}
+    pods = {**view.pods, "etcd-0": replace(view.pods["etcd-0"], replicated_volume_ids=("image-0",))}
     view = replace(view, pods=pods, moves={"etcd-0": replace(COPYING, storage=storage)})
-    assert list(copies_on(view, "host-5")) == [("etcd-0", f"etcd-0 is {action} to host-5")]
+    assert list(moves_using_host(view, "host-5")) == [("etcd-0", f"etcd-0 is {action} to host-5")]
 
 
 def test_a_host_of_a_framework_is_empty_only_when_all_services_have_left():
@@ -214,7 +216,10 @@ def test_the_way_back_from_a_target_works_as_printed_and_is_not_destroyed_unawar
     source.view = view
     http = TestClient(single_app(source, names=["testserver"]))
     (move,) = http.get("/v1/moves").json()["moves"]
-    for text in (move_words.not_started(move, "holdfast"), _not_started(view, switched).text):
+    for text in (
+        move_words.not_started(move, "holdfast"),
+        _not_started_condition(view, switched).text,
+    ):
         assert (f"`holdfast maintenance end {held.hostname}`, then" in text) is closed
         assert "`holdfast volumes restore volume-old`" in text
     assert "this is the way back" in run("volumes", "destroy", "volume-old").output
@@ -292,8 +297,8 @@ def test_rebalance_with_watch_waits_for_running_moves(run, monkeypatch):
 def test_a_stopped_instance_waits_for_the_last_pass():
     session = replace(COPYING.session, sender=replace(COPYING.session.receiver, id="sender-1"))
     report = SimpleNamespace(progress=Progress("ready", 9, 9, None, 0.0, 1.0), at=NOW)
-    view = replace(all_well(), progress={"sender-1": report}, at=NOW)
-    text = state_of(view, replace(COPYING, phase=MovePhase.STOPPED, session=session))
+    view = replace(all_well(), task_progress={"sender-1": report}, taken_at=NOW)
+    text = describe_move_state(view, replace(COPYING, phase=MovePhase.STOPPED, session=session))
     assert text.startswith("etcd-0 is stopped, the last pass is next")
 
 
@@ -301,8 +306,8 @@ def test_a_stopped_instance_waits_for_the_last_pass():
 def test_the_time_left_is_not_guessed_from_the_first_bytes(done, told):
     session = replace(COPYING.session, sender=replace(COPYING.session.receiver, id="sender-1"))
     report = SimpleNamespace(progress=Progress("copy", done, 10**6, 39.0, 0.0, 1.0), at=NOW)
-    view = replace(all_well(), progress={"sender-1": report}, at=NOW)
-    assert (" left" in state_of(view, replace(COPYING, session=session))) is told
+    view = replace(all_well(), task_progress={"sender-1": report}, taken_at=NOW)
+    assert (" left" in describe_move_state(view, replace(COPYING, session=session))) is told
 
 
 def test_the_receiver_of_a_failed_move_is_said_to_be_given_up():

@@ -9,12 +9,12 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.api.app import create_app
 from holdfast.api.context import Context
 from holdfast.core.framework.config import framework_of
-from holdfast.core.records.catalog import Found, Unread
-from holdfast.core.records.plan import Status
+from holdfast.core.records.catalog import BackupListing, ListingGap
+from holdfast.core.records.plan import PlanStatus
 from holdfast.engine.event_log import EventLog
 from holdfast.mesos.inventory import Inventory
 from holdfast.mesos.room import Room
@@ -160,7 +160,7 @@ class Live:
     def __init__(self):
         self.events = EventLog()
         self.world = None
-        self.found = Found()
+        self.found = BackupListing()
 
     @property
     def view(self):
@@ -199,8 +199,8 @@ def scheduler(tmp_path_factory):
 @pytest.fixture
 def live(scheduler, monkeypatch):
     live, spec, folder, url = scheduler
-    live.world, live.found = World(spec, agents=2), Found()
-    live.world.until(lambda: live.world.status() is Status.COMPLETE)
+    live.world, live.found = World(spec, agents=2), BackupListing()
+    live.world.until(lambda: live.world.status() is PlanStatus.COMPLETE)
     live.world.settle(2)
     monkeypatch.chdir(folder)
 
@@ -259,7 +259,9 @@ def test_a_plan_whose_tasks_run_already_says_so(live):
 def test_an_update_that_has_stopped_by_itself_is_not_resumed(live):
     live.world.behaviour["server"] = CRASHES
     assert live.run("SERVER_FLAGS=-v update start svc.yml").exit_code == 0
-    live.world.until(lambda: live.world.status() is Status.DELAYED and live.world.plan().stopped)
+    live.world.until(
+        lambda: live.world.status() is PlanStatus.DELAYED and live.world.plan().stopped
+    )
     result = live.run("update resume")
     assert result.exit_code == REFUSED
     assert "no operator paused deploy" in result.output
@@ -267,8 +269,8 @@ def test_an_update_that_has_stopped_by_itself_is_not_resumed(live):
 
 def test_backups_that_the_records_do_not_know_or_that_may_exist_are_verified(live):
     for found in (
-        Found((backup_of("1a2b3c4d"),)),
-        Found(unread=(Unread("archive", Trouble.UNREACHABLE, "no answer"),)),
+        BackupListing((backup_of("1a2b3c4d"),)),
+        BackupListing(gaps=(ListingGap("archive", FailureCode.UNREACHABLE, "no answer"),)),
     ):
         live.found = found
         assert live.run("backup verify").exit_code == 0

@@ -6,7 +6,7 @@ from collections.abc import Callable
 import pytest
 from click.testing import Result
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from tests.unit.api.pictures import Source, answered
 
 Run = Callable[..., Result]

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.plans import UNDONE_SECONDS, of_definition
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.conditions.plans import REVERTED_UPDATE_SECONDS, of_definition
 from holdfast.core.events import Tick
 from holdfast.service.settings.origins import chosen
 from tests.unit.cli.test_cli_settings import SVC_YML, _folder, many, served, single  # noqa: F401
@@ -34,7 +34,7 @@ def printed_command(text):
 
 def undone(schedulers):
     found = of_definition(schedulers.view.services["db"])
-    return next((each for each in found if each.code is Code.UPDATE_UNDONE), None)
+    return next((each for each in found if each.code is ConditionCode.UPDATE_UNDONE), None)
 
 
 def test_the_first_source_counts():
@@ -110,7 +110,7 @@ def test_an_old_file_that_returns_at_a_restart_is_a_condition(one):
 def test_old_values_count_as_intended_after_a_day(one):
     one.run("update start svc.yml", COUNT="2", OWNER="ann", MEM="64")
     one.lead(COUNT="2", OWNER="bob")
-    one.now += UNDONE_SECONDS
+    one.now += REVERTED_UPDATE_SECONDS
     one.step(Tick())
     assert undone(one) is None
 

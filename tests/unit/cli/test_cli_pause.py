@@ -5,8 +5,8 @@ from collections.abc import Callable
 import pytest
 from click.testing import Result
 
-from holdfast.core import orders as od
-from holdfast.core.orders import Verb
+from holdfast.core import operator_commands as od
+from holdfast.core.operator_commands import CommandVerb
 from tests.commands import command_for
 from tests.unit.api.pictures import Source
 
@@ -14,9 +14,9 @@ Run = Callable[..., Result]
 
 
 @pytest.mark.parametrize("group", [("pod",), ("debug", "pod")])
-@pytest.mark.parametrize("verb", [Verb.POD_PAUSE, Verb.POD_RESUME])
+@pytest.mark.parametrize("verb", [CommandVerb.POD_PAUSE, CommandVerb.POD_RESUME])
 def test_orders_about_all_tasks_or_some(
-    run: Run, source: Source, group: tuple[str, ...], verb: Verb
+    run: Run, source: Source, group: tuple[str, ...], verb: CommandVerb
 ) -> None:
     name = verb.removeprefix("pod ")
     result = run(*group, name, "etcd-0")

@@ -6,9 +6,9 @@ from dataclasses import replace
 import pytest
 from click.testing import Result
 
-from holdfast.core import orders as od
-from holdfast.core.plans.derive import stopped_words
-from holdfast.core.records.plan import Plan, Status
+from holdfast.core import operator_commands as od
+from holdfast.core.plans.derive import describe_stopped_update
+from holdfast.core.records.plan import Plan, PlanStatus
 from tests.unit.api.pictures import Source, answered, backup, canary, plan, well
 
 Run = Callable[..., Result]
@@ -58,7 +58,7 @@ def test_an_order_reaches_the_engine(
 ) -> None:
     result = run("plan", *command.split())
     assert (result.exit_code, result.stderr) == (0, "")
-    assert result.stdout == " ".join(given.subject()) + "\n"
+    assert result.stdout == " ".join(given.journal_subject()) + "\n"
     assert source.commands == [given]
 
 
@@ -155,19 +155,19 @@ def test_an_interrupted_plan_or_phase_comes_with_the_command_that_resumes_it(
     assert hints(run, "deploy") == [
         "etcd is paused. To resume it: holdfast plan resume deploy etcd"
     ]
-    showing(source, replace(plan("deploy", Status.PENDING), interrupted=True))
+    showing(source, replace(plan("deploy", PlanStatus.PENDING), interrupted=True))
     assert hints(run, "deploy") == ["deploy is paused. To resume it: holdfast plan resume deploy"]
-    showing(source, replace(plan("deploy", Status.COMPLETE), interrupted=True))
+    showing(source, replace(plan("deploy", PlanStatus.COMPLETE), interrupted=True))
     assert hints(run, "deploy") == ["deploy is paused. To resume it: holdfast plan resume deploy"]
 
 
 def test_an_update_that_has_stopped_says_how_to_go_back(run: Run, source: Source) -> None:
-    stopped = stopped_words("member of etcd-0 has failed once since the update")
-    showing(source, replace(plan("deploy", Status.STARTED), stopped=stopped))
+    stopped = describe_stopped_update("member of etcd-0 has failed once since the update")
+    showing(source, replace(plan("deploy", PlanStatus.STARTED), stopped=stopped))
     assert run("plan", "show", "deploy").stdout.startswith("deploy (serial) DELAYED\n")
     (hint,) = hints(run, "deploy")
     assert hint.endswith("type `holdfast update rollback`.")
-    showing(source, replace(plan("deploy", Status.COMPLETE), stopped=stopped))
+    showing(source, replace(plan("deploy", PlanStatus.COMPLETE), stopped=stopped))
     assert hints(run, "deploy") == []
 
 
@@ -175,12 +175,12 @@ def test_a_plan_of_ones_own_comes_with_the_command_that_starts_it(run: Run, sour
     start = "backup is not running. To start it: holdfast plan start backup"
     assert hints(run, "backup") == [start]
     assert run("plan", "show", "backup").stdout.startswith("backup (serial) NOT STARTED\n")
-    showing(source, backup(Status.STARTED))
+    showing(source, backup(PlanStatus.STARTED))
     assert hints(run, "backup") == [
         start,
         "To continue where it stopped: holdfast plan resume backup",
     ]
-    showing(source, backup(Status.STARTED, interrupted=False))
+    showing(source, backup(PlanStatus.STARTED, interrupted=False))
     assert hints(run, "backup") == []
 
 

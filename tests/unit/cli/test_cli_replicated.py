@@ -10,11 +10,11 @@ from fastapi import FastAPI
 
 from holdfast.agent.ceph.rules.state import ImageState
 from holdfast.api.answers import as_json
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.pods import Retired
-from holdfast.core.records.uninstall import Forgotten, Uninstalling
-from holdfast.core.recovery.decision import Choice
+from holdfast.core.records.uninstall import ForgottenReservation, Uninstalling
+from holdfast.core.recovery.decision import RecoveryChoice
 from holdfast.service.model import Constraint, Operator
 from holdfast_cli.errors import Trouble
 from holdfast_cli.main import main
@@ -93,7 +93,7 @@ def test_a_service_with_local_volumes_gets_no_new_keys(run, source):
 
 
 def test_recover_fails_over_without_asking_for_a_name(run, source):
-    view = made.lost(made.lost(WELL, Choice.ASK), Choice.ASK, "etcd-1")
+    view = made.lost(made.lost(WELL, RecoveryChoice.ASK), RecoveryChoice.ASK, "etcd-1")
     source.view = replace(view, disaster="2 of 3 are lost")
     result = run("recover", "--yes")
     assert result.exit_code == 0, result.output
@@ -317,7 +317,7 @@ def test_rebalance_says_that_nothing_is_copied(run, source):
 
 
 def test_an_uninstall_that_leaves_images_says_how_to_free_them(run, source):
-    forgotten = (Forgotten("etcd-0", "storage fast", ("vol0",), made.AT),)
+    forgotten = (ForgottenReservation("etcd-0", "storage fast", ("vol0",), made.AT),)
     source.view = replace(WELL, uninstalling=Uninstalling(made.AT, forgotten=forgotten, done=True))
     result = run("uninstall", "--watch", "--timeout", "30")
     assert result.exit_code == 6
@@ -354,13 +354,15 @@ def test_only_a_person_is_asked_before_a_growth_beyond_the_pool(
 
 
 def test_status_goes_by_what_is_left_of_the_file_system(run, source):
-    source.view = replace(WELL, used={**WELL.used, "vol0": VolumeUse(870.0, 936.0, 0.0)})
+    source.view = replace(
+        WELL, volume_use={**WELL.volume_use, "vol0": VolumeUse(870.0, 936.0, 0.0)}
+    )
     assert "100% of 1000 MB" in rows(run("status"))["etcd-0"]
 
 
 def test_a_restore_names_the_volume_that_it_does_not_return(run, source):
     view = made.with_volume(WELL, made.volume(0, id="wal0", path="wal"))
-    pod = replace(view.pods["etcd-0"], replicated=("vol0", "wal0"))
+    pod = replace(view.pods["etcd-0"], replicated_volume_ids=("vol0", "wal0"))
     source.view = replace(view, pods={**view.pods, pod.name: pod})
     for target in ("vol0@first", "old"):
         told = run("volumes", "restore", target, typed="n\n").output

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pytest
 from click.testing import CliRunner
 
-from holdfast.agent.backup.rules.trouble import Trouble
-from holdfast.core import orders as od
+from holdfast.agent.backup.rules.failure_codes import FailureCode
+from holdfast.core import operator_commands as od
 from holdfast.mesos.messages import TaskState
 from holdfast_cli.admin import many
 from holdfast_cli.client.connection import Reply
@@ -91,7 +91,7 @@ def test_a_restore_that_fails_ends_with_the_way_back_which_explain_and_recover_h
 
     def fail(_seconds):
         work(world)
-        end_with(world, TASK, Trouble.UNREACHABLE, "no answer")
+        end_with(world, TASK, FailureCode.UNREACHABLE, "no answer")
 
     monkeypatch.setattr(watch, "sleep", fail)
     result = scheduler.restore("--yes", "--watch", "--timeout", "30")
@@ -132,7 +132,7 @@ def test_a_restore_without_volumes_is_no_success_if_it_is_given_up(monkeypatch, 
     world = scheduler.world = deployed(re.sub(r" +volume: .*\n", "", ONE))
 
     def meanwhile(_seconds):
-        if world.core.ledger.pods["db-0"].source:
+        if world.core.ledger.pods["db-0"].restore_source:
             work(world)
             if given_up:
                 world.step(od.ForceCompletePlan("recovery", phase="restore db-0"))
@@ -151,7 +151,7 @@ def test_the_result_is_shown_and_nothing_is_no_success(monkeypatch, kind, code):
     world = scheduler.world = deployed(re.sub(r" +volume: .*\n", "", ONE))
 
     def meanwhile(_seconds):
-        if world.core.ledger.pods["db-0"].source:
+        if world.core.ledger.pods["db-0"].restore_source:
             work(world)
             end_with(world, TASK, 0, last_line(f"RESTORED{kind}: orders", volumes=()))
         world.settle(5)
@@ -206,7 +206,7 @@ def test_the_question_says_if_the_data_may_not_fit(mb, size_then, told):
     scheduler.listed = [{**LISTED, "manifest": manifest}]
     assert re.findall("db-0 may NOT FIT: (.*?)[.]", scheduler.restore(typed="n\n").output) == told
     world = scheduler.world
-    world.order(od.Verb.VOLUMES_GROW, "db-0", size=600)
+    world.order(od.CommandVerb.VOLUMES_GROW, "db-0", size=600)
     world.until(lambda: world.volumes("db-0")[0].size_mb == 600)
     assert "NOT FIT" not in scheduler.restore(typed="n\n").output
 

@@ -16,7 +16,7 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework.config import Framework, framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.daemon.starting import announced, hear
 from holdfast.engine.event_log import EventLog
 from holdfast.service import redact

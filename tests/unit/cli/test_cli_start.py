@@ -116,7 +116,7 @@ EVIL = "\x1b]0;owned\x07\x1b[2J\x9b31m\rall is well"
 @pytest.mark.slow
 def test_nobody_else_writes_to_the_terminal(url: str, source: Source) -> None:
     """A file of the service, the answer to an order, and a refusal."""
-    source.view = replace(source.view, files={"VERSION": f"one\n{EVIL}"})
+    source.view = replace(source.view, stored_files={"VERSION": f"one\n{EVIL}"})
     source.reply = answered(200, message=EVIL)
     shown = on_terminal(url, "debug", "state", "property", "file-VERSION")
     ordered = on_terminal(url, "pod", "restart", "etcd-0")

@@ -10,8 +10,8 @@ import pytest
 from fastapi import FastAPI
 from fastapi.responses import JSONResponse
 
-from holdfast.core.conditions.codes import Code
-from holdfast.core.records.plan import Status
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import BackupSpec, Goal, TaskSpec
@@ -70,10 +70,10 @@ def watch(run, monkeypatch, *between, options=(), **where):
     ("changes", "verdict", "code"),
     [
         ({}, "healthy", 0),
-        ({"plans": (plan("deploy", Status.COMPLETE, Status.PENDING),)}, "changing", 0),
+        ({"plans": (plan("deploy", PlanStatus.COMPLETE, PlanStatus.PENDING),)}, "changing", 0),
         ({"quarantined": well().quarantined}, "attention", 11),
         ({"connected": False}, "failing", 6),
-        ({"refused": ("no",)}, "critical", 6),
+        ({"definition_errors": ("no",)}, "critical", 6),
     ],
 )
 @pytest.mark.parametrize("command", ["status", "conditions"])
@@ -124,7 +124,7 @@ def test_an_outage_keeps_all_columns(body):
 
 def test_a_long_failure_keeps_its_cause(body):
     text = f"db-0: Failed to launch: {'/a-long-path' * 80}: Operation not permitted"
-    body["conditions"] = [listed(Code.INSTANCE_CRASHING, "db-0", text=text)]
+    body["conditions"] = [listed(ConditionCode.INSTANCE_CRASHING, "db-0", text=text)]
     assert "Operation not permitted" in " ".join(" ".join(screen(body)).split())
 
 
@@ -156,7 +156,7 @@ def test_of_a_thousand_instances_ten_are_shown_and_all_on_request(run, source):
 
 
 def test_a_thousand_conditions_leave_room_for_the_rest(body):
-    codes = [code for code in Code if code.name.startswith(("INSTANCE", "BACKUP"))][:10]
+    codes = [code for code in ConditionCode if code.name.startswith(("INSTANCE", "BACKUP"))][:10]
     body["conditions"] = [listed(code, f"db-{n}") for code in codes for n in range(20)]
     body["conditions"][0]["text"] = "it has crashed: " + "much output " * 160
     body["counts"] = dict.fromkeys(codes, 100)
@@ -172,7 +172,7 @@ def test_a_thousand_conditions_leave_room_for_the_rest(body):
 
 
 def test_conditions_that_are_not_listed_are_not_shown_as_the_worst():
-    code = Code.CERTIFICATE_EXPIRING
+    code = ConditionCode.CERTIFICATE_EXPIRING
     found = [listed(code, "db-0", severity="error"), listed(code, "db-1")]
     shown = "\n".join(conditions.lines({"conditions": found, "counts": {code: 50}}, 3, 80))
     error, warning = shown.strip().split("\n\n")
@@ -181,11 +181,11 @@ def test_conditions_that_are_not_listed_are_not_shown_as_the_worst():
 
 
 def test_the_whole_list_has_the_command_of_each_subject():
-    found = [listed(Code.INSTANCE_DOWN, f"db-{n}") for n in range(30)]
+    found = [listed(ConditionCode.INSTANCE_DOWN, f"db-{n}") for n in range(30)]
     body = {"conditions": found, "counts": {"instance-down": 30}, "services": ()}
     shown = click.unstyle("\n".join(conditions.lines(body, None, 80)))
     assert "  db: db-29 has a trouble\n    Type: holdfast explain db-29\n" in shown
-    assert shown.count(Code.INSTANCE_DOWN.data) == 1
+    assert shown.count(ConditionCode.INSTANCE_DOWN.data) == 1
 
 
 def test_many_services_have_a_line_each_and_the_worst_is_first(body):
@@ -193,7 +193,7 @@ def test_many_services_have_a_line_each_and_the_worst_is_first(body):
     services[20] |= {
         "verdict": "attention",
         "leaders": {"primary": "journal-node-100"},
-        "conditions": [listed(Code.API_CERTIFICATE_EXPIRING, "db-0")],
+        "conditions": [listed(ConditionCode.API_CERTIFICATE_EXPIRING, "db-0")],
         "counts": {"api-certificate-expiring": 1, "backup-late": 3},
     }
     rows = [line for line in screen({**body, "services": services}) if line.startswith("/a-team")]
@@ -208,7 +208,7 @@ def test_in_a_pipe_watch_prints_only_changes(run, source, monkeypatch):
         return lambda: setattr(source, "view", replace(source.view, **changes))
 
     source.view = all_well()
-    shown = watch(run, monkeypatch, change(at=NOW + 62), change(connected=False), change())
+    shown = watch(run, monkeypatch, change(taken_at=NOW + 62), change(connected=False), change())
     assert "\x1b" not in shown
     heads = [line.split("  ")[0] for line in shown.splitlines() if line.startswith("/team")]
     assert heads == ["/team/etcd.prod is healthy", "/team/etcd.prod has failures"]
@@ -252,8 +252,8 @@ def test_an_older_scheduler_is_named_with_the_commands_that_it_has(run):
 
 def test_another_code_comes_before_more_subjects_of_the_first(body):
     text = "its backup has failed, " * 8
-    failed = [listed(Code.BACKUP_FAILED, f"db-{n}", text=text) for n in range(3)]
-    body["conditions"] = [*failed, listed(Code.BACKUP_IMPOSSIBLE, "the repository")]
+    failed = [listed(ConditionCode.BACKUP_FAILED, f"db-{n}", text=text) for n in range(3)]
+    body["conditions"] = [*failed, listed(ConditionCode.BACKUP_IMPOSSIBLE, "the repository")]
     body["counts"] = {"backup-failed": 3, "backup-impossible": 1}
     assert "  the repository has a trouble" in screen(body)
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from click.testing import Result
 
-from holdfast.core.orders import Verb
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.core.records.uninstall import Uninstalling
 from tests.unit.api.pictures import NOW, Source, well
 
@@ -22,7 +22,9 @@ def test_uninstall_lists_what_is_lost_and_asks_for_the_name(run: Run, source: So
         assert volume in lost
     assert "volume-lost" in left
     assert "volume-lost" not in lost
-    assert [(given.verb, given.target) for given in source.commands] == [(Verb.UNINSTALL, NAME)]
+    assert [(given.verb, given.target) for given in source.commands] == [
+        (CommandVerb.UNINSTALL, NAME)
+    ]
 
 
 def test_another_name_changes_nothing(run: Run, source: Source) -> None:

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.records.uninstall import Forgotten, Left, Uninstalling
+from holdfast.core.records.uninstall import ForgottenReservation, Uninstalling, UntouchedResource
 from holdfast_cli.admin import uninstall_watch
 from holdfast_cli.display import watch
 from tests.unit.api.many import ManySource
@@ -16,7 +16,7 @@ from tests.unit.api.serving import multi_app, serving, single_app
 NAME = SERVICE.name
 BEGUN = Uninstalling(NOW)
 DONE = Uninstalling(NOW, deregistering=True, done=True)
-ABANDONED = replace(DONE, forgotten=(Forgotten("etcd-1", "host-2", ("volume-1",), NOW),))
+ABANDONED = replace(DONE, forgotten=(ForgottenReservation("etcd-1", "host-2", ("volume-1",), NOW),))
 
 
 def at(record):
@@ -57,8 +57,16 @@ def test_it_follows_its_own_order_until_all_is_gone(run, source, then):
     ("end", "code", "words"),
     [
         (DONE, 0, "records are gone"),
-        (replace(DONE, left=(Left("v", "volume", 1, "host-9", "other"),)), 0, "records are gone"),
-        (replace(DONE, left=(Left("v", "volume", 1, "host-9", None),)), 6, "volume v on host-9"),
+        (
+            replace(DONE, left=(UntouchedResource("v", "volume", 1, "host-9", "other"),)),
+            0,
+            "records are gone",
+        ),
+        (
+            replace(DONE, left=(UntouchedResource("v", "volume", 1, "host-9", None),)),
+            6,
+            "volume v on host-9",
+        ),
         (ABANDONED, 6, "volume-1 of etcd-1 on host-2: given up"),
         (None, 6, "installed anew"),
     ],

@@ -14,7 +14,7 @@ from rich.live import Live as Screen
 
 from holdfast.core.plans.explain import Explanation
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.plan import Phase, Plan, Status
+from holdfast.core.records.plan import Phase, Plan, PlanStatus
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Strategy
@@ -43,10 +43,10 @@ from tests.unit.cli.test_cli_start import on_terminal
 Run = Callable[..., Result]
 Then = Callable[..., None]
 
-BEGUN = plan("deploy", Status.COMPLETE, Status.STARTED, Status.PENDING)
-NEXT = plan("deploy", Status.COMPLETE, Status.COMPLETE, Status.STARTED)
-DONE = plan("deploy", Status.COMPLETE, Status.COMPLETE, Status.COMPLETE)
-WRONG = plan("deploy", Status.COMPLETE, errors=("user: must not change",))
+BEGUN = plan("deploy", PlanStatus.COMPLETE, PlanStatus.STARTED, PlanStatus.PENDING)
+NEXT = plan("deploy", PlanStatus.COMPLETE, PlanStatus.COMPLETE, PlanStatus.STARTED)
+DONE = plan("deploy", PlanStatus.COMPLETE, PlanStatus.COMPLETE, PlanStatus.COMPLETE)
+WRONG = plan("deploy", PlanStatus.COMPLETE, errors=("user: must not change",))
 
 
 def showing(*plans: Plan) -> View:
@@ -144,8 +144,8 @@ def test_it_goes_on_until_a_server_without_a_check_has_run_for_a_while(
     run: Run, source: Source, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     done = showing(DONE)
-    source.view = replace(done, at=NOW + 2)
-    views = iter([replace(done, at=NOW + 14), done, done])
+    source.view = replace(done, taken_at=NOW + 2)
+    views = iter([replace(done, taken_at=NOW + 14), done, done])
     monkeypatch.setattr(watch, "sleep", lambda _: setattr(source, "view", next(views)))
     result = run("plan", "show", "deploy", "--watch")
     assert (result.exit_code, result.stderr) == (0, "")
@@ -178,18 +178,18 @@ def recovering(view: View, *phases: Phase) -> View:
 def test_an_order_for_a_pod_instance_is_followed_until_it_runs(
     run: Run, source: Source, monkeypatch: pytest.MonkeyPatch, command: str
 ) -> None:
-    def phase(index: int, status: Status) -> Phase:
+    def phase(index: int, status: PlanStatus) -> Phase:
         return Phase(f"etcd-{index}", Strategy.SERIAL, (step(index, status),))
 
     starting = replace(well(), pods={"etcd-0": pod(0, task(ready=False)), "etcd-1": pod(1)})
     views = iter(
         [
-            recovering(well(), phase(0, Status.STARTED), phase(1, Status.PENDING)),
-            recovering(starting, phase(1, Status.PENDING)),
-            *2 * [recovering(well(), phase(1, Status.PENDING))],
+            recovering(well(), phase(0, PlanStatus.STARTED), phase(1, PlanStatus.PENDING)),
+            recovering(starting, phase(1, PlanStatus.PENDING)),
+            *2 * [recovering(well(), phase(1, PlanStatus.PENDING))],
         ]
     )
-    source.view = recovering(well(), phase(0, Status.PENDING), phase(1, Status.PENDING))
+    source.view = recovering(well(), phase(0, PlanStatus.PENDING), phase(1, PlanStatus.PENDING))
     monkeypatch.setattr(watch, "sleep", lambda _: setattr(source, "view", next(views)))
     result = run(*command.split(), "--watch")
     assert (result.exit_code, result.stderr) == (0, "")
@@ -205,7 +205,7 @@ def test_an_order_for_a_pod_instance_is_followed_until_it_runs(
 def test_what_recover_orders_is_followed_to_its_end(run: Run, source: Source, then: Then) -> None:
     then(replace(BEGUN, name="recovery"), replace(DONE, name="recovery"))
     paused = {"recovery": PlanOverrides("recovery", interrupted=True)}
-    source.view = replace(source.view, orders=paused)
+    source.view = replace(source.view, plan_overrides=paused)
     result = run("recover", "--yes", "--watch")
     assert (result.exit_code, result.stderr) == (0, "")
     assert len(source.commands) == 1
@@ -213,7 +213,9 @@ def test_what_recover_orders_is_followed_to_its_end(run: Run, source: Source, th
 
 
 def test_an_order_for_a_pod_instance_that_takes_too_long(run: Run, source: Source) -> None:
-    source.view = recovering(well(), Phase("etcd-0", Strategy.SERIAL, (step(0, Status.PENDING),)))
+    source.view = recovering(
+        well(), Phase("etcd-0", Strategy.SERIAL, (step(0, PlanStatus.PENDING),))
+    )
     result = run("pod", "restart", "etcd-0", "--watch", "--timeout", "0.05")
     assert result.exit_code == 10
     assert "`holdfast explain etcd-0`" in result.stderr

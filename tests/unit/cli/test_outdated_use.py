@@ -6,8 +6,8 @@ import pytest
 from click.testing import CliRunner
 from immutables import Map
 
-from holdfast.core.evidence.known import Evidence
-from holdfast.core.evidence.volumes import Measured
+from holdfast.core.evidence.service_evidence import Evidence
+from holdfast.core.evidence.volumes import VolumeMeasurement
 from holdfast.mesos.messages import TaskState
 from holdfast_cli.client import clock
 from holdfast_cli.main import main
@@ -26,9 +26,11 @@ from tests.unit.api.serving import serving, single_app
 )
 def test_each_command_shows_the_age(monkeypatch, seconds, state, age):
     view = all_well()
-    evidence = Evidence(volumes=Map({"volume-0": Measured(counted=view.at - seconds)}))
+    evidence = Evidence(
+        volumes=Map({"volume-0": VolumeMeasurement(counted_at=view.taken_at - seconds)})
+    )
     view = replace(view, evidence=evidence, pods={**view.pods, "etcd-0": pod(0, task(state))})
-    monkeypatch.setattr(clock, "now", lambda: view.at)
+    monkeypatch.setattr(clock, "now", lambda: view.taken_at)
     uses = {
         "status": "39% of 512 MB",
         "top": "200 of 512 MB",

@@ -2,11 +2,11 @@
 
 import pytest
 
-from holdfast.core.backups.renewed import note_renewed
+from holdfast.core.backups.data_departures import record_data_departures
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Retired
-from holdfast.core.records.replicated import Left, ReplicatedVolume
+from holdfast.core.records.replicated import ReplicatedVolume, VolumeRetirement
 from tests.unit.api.pictures import NOW
 from tests.unit.compliance.samples import POLICY
 from tests.unit.compliance.views import in_force, running
@@ -16,13 +16,13 @@ VIEW = running()
 
 def renewed(code, is_replicated, policy=POLICY):
     ledger, cause = Ledger(VIEW.service, "config-1", VIEW.configs), Cause(code, "")
-    ledger.policy, ledger.backups = in_force(policy), dict(VIEW.backups)
+    ledger.policy, ledger.backups = in_force(policy), dict(VIEW.backup_records)
     if is_replicated:
-        left = Left(cause, NOW)
+        left = VolumeRetirement(cause, NOW)
         ledger.replicated.put(ReplicatedVolume("v", "db-1", "d", "eu", 1, 0, used=True, left=left))
     else:
         ledger.put_retired(Retired("r", VIEW.pods["db-1"], cause, NOW))
-    note_renewed(ledger, NOW + 1)
+    record_data_departures(ledger, NOW + 1)
     return ledger.backups["backup-nightly"].renewed
 
 

@@ -17,15 +17,15 @@ from holdfast.compliance.report import Scope, make_report
 from holdfast.compliance.rules import RULES
 from holdfast.compliance.running import judge_running
 from holdfast.core.conditions.vitals import Vitals
-from holdfast.core.instances.replace import BY_ORDER
-from holdfast.core.records.backups import BackupOf, Finding, FindingKind
+from holdfast.core.instances.replace import REPLACED_BY_OPERATOR
+from holdfast.core.records.backups import BackupFinding, BackupFindingKind, BackupSubject
 from holdfast.core.records.encryption import Encryption
 from holdfast.core.records.moves import Move, MovePhase
 from holdfast.core.records.pods import Predecessor, Retired
 from holdfast.core.records.policy import WITHOUT_POLICY
-from holdfast.core.records.replicated import Replicas, ReplicatedVolume, StorageSeen
+from holdfast.core.records.replicated import ObservedStorage, Replicas, ReplicatedVolume
 from holdfast.core.records.reservations import Port
-from holdfast.core.view import Link
+from holdfast.core.view import MesosLink
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ImagePin
 from holdfast.service.policy.images import ImageRules, Scanner, SigningKey
@@ -55,7 +55,9 @@ HOST_PATH = "    host-volumes: {logs: {host-path: /var/log, container-path: logs
 
 def report_of(view, vitals=None):
     judged = judge_running(view, vitals or Vitals())
-    return make_report("customers", Scope.RUNNING, [judged], view.policy_in_force.site, view.at)
+    return make_report(
+        "customers", Scope.RUNNING, [judged], view.policy_in_force.site, view.taken_at
+    )
 
 
 def open_findings(report):
@@ -73,17 +75,22 @@ def former(old, new, name="db-1"):
 
 
 def retired(held):
-    left = Retired("r", replace(GOOD.pods["db-1"], reservation=held, tasks=()), BY_ORDER, NOW)
+    left = Retired(
+        "r", replace(GOOD.pods["db-1"], reservation=held, tasks=()), REPLACED_BY_OPERATOR, NOW
+    )
     return replace(GOOD, retired={"r": left})
 
 
 def backups(**changes):
-    record = replace(GOOD.backups["backup-nightly"], **changes)
-    return replace(GOOD, backups={"backup-nightly": record})
+    record = replace(GOOD.backup_records["backup-nightly"], **changes)
+    return replace(GOOD, backup_records={"backup-nightly": record})
 
 
 def doubted(kind, plan):
-    return replace(GOOD, findings=[Finding(kind, BackupOf(plan, "db"), NOW, "it does not answer")])
+    return replace(
+        GOOD,
+        backup_findings=[BackupFinding(kind, BackupSubject(plan, "db"), NOW, "it does not answer")],
+    )
 
 
 def test_a_good_service_passes_each_rule_with_its_evidence():
@@ -166,7 +173,7 @@ DATA = {
         {("fail", "min-copies", "db-1")},
     ),
     "a volume that is still being filled": (
-        with_pod(GOOD, "db-1", replaced=Predecessor("", "former")),
+        with_pod(GOOD, "db-1", predecessor=Predecessor("", "former")),
         {("unknown", "min-copies", "db")},
     ),
     "a volume that fails": (
@@ -184,31 +191,34 @@ DATA = {
     "a deleted backup": (backups(left={"db-1": 0.0}), {("fail", "max-backup-age", "db-1")}),
     "no backup yet": (backups(made={}), {("unknown", "max-backup-age", *ALL)}),
     "an unseen repository": (
-        replace(GOOD, repositories_checked=0.0),
+        replace(GOOD, repositories_checked_at=0.0),
         {("unknown", "max-backup-age", *ALL)},
     ),
     "a failing repository": (
-        doubted(FindingKind.AT_RISK, "backup-nightly"),
+        doubted(BackupFindingKind.AT_RISK, "backup-nightly"),
         {("unknown", "max-backup-age", *ALL)},
     ),
     "a failed test restore": (
-        doubted(FindingKind.TRIAL_FAILED, "verify-nightly"),
+        doubted(BackupFindingKind.TRIAL_FAILED, "verify-nightly"),
         {("unknown", "max-backup-age", *ALL)},
     ),
     "records in another repository": (
-        replace(GOOD, policy=replace(GOOD.policy, records="archive-us")),
+        replace(GOOD, admission_policy=replace(GOOD.admission_policy, records="archive-us")),
         {("fail", "repositories")},
     ),
 }
 STATE = {
     "no master": (replace(GOOD, connected=False), {("unknown", "known-state")}),
-    "no answer yet": (replace(GOOD, link=Link(never_told=True)), {("unknown", "known-state")}),
+    "no answer yet": (
+        replace(GOOD, mesos_link=MesosLink(awaits_task_list=True)),
+        {("unknown", "known-state")},
+    ),
     "an unreachable agent": (
         with_pod(GOOD, "db-1", tasks=(pictures.task(TaskState.UNREACHABLE, name="server"),)),
         {("unknown", "known-state", "db-1")},
     ),
     "a task without a record": (
-        replace(GOOD, link=Link(unrecorded=("t",))),
+        replace(GOOD, mesos_link=MesosLink(unrecorded_task_ids=("t",))),
         {("unknown", "known-state", "t")},
     ),
     "a volume without a record": (
@@ -216,7 +226,7 @@ STATE = {
         {("unknown", "known-state", "volume-lost")},
     ),
     "a bad policy": (
-        replace(GOOD, policy_in_force=replace(in_force(), trouble="line 3 is wrong")),
+        replace(GOOD, policy_in_force=replace(in_force(), file_problem="line 3 is wrong")),
         {("fail", "valid-policy")},
     ),
 }
@@ -253,7 +263,9 @@ def test_only_the_policy_tells_the_registry_of_a_name_without_a_host(more, statu
 
 
 def test_nothing_is_current_without_zookeeper():
-    assert open_findings(report_of(GOOD, Vitals(store_lost=NOW))) == {("unknown", "known-state")}
+    assert open_findings(report_of(GOOD, Vitals(zookeeper_lost_since=NOW))) == {
+        ("unknown", "known-state")
+    }
 
 
 def test_each_task_is_judged_by_its_own_launch():
@@ -266,7 +278,7 @@ def test_each_task_is_judged_by_its_own_launch():
 
 
 def test_a_service_that_was_never_launched_passes_nothing_about_instances():
-    report = report_of(replace(GOOD, pods={}, backups={}))
+    report = report_of(replace(GOOD, pods={}, backup_records={}))
     of_service = {"valid-policy", "data-class", "repositories"}
     assert {id_ for id_ in with_status(report, "pass") if "limit-" not in id_} == of_service
     assert {"regions", "encryption-at-rest", "min-zones"} <= with_status(report, "unknown")
@@ -299,7 +311,7 @@ def test_the_copies_of_replicated_volumes_are_those_of_their_pool(pool, status):
     policy = POLICY.replace("encryption-at-rest: required", "storage-classes: [eu]")
     view = running(text, policy.replace("disk: 1G", "disk: 2G"))
     volume = ReplicatedVolume("v", "db-0", "data", "eu", 100, NOW, created=True)
-    replicas = Replicas(Map(v=volume), Map(eu=StorageSeen(pool)))
+    replicas = Replicas(Map(v=volume), Map(eu=ObservedStorage(pool)))
     assert rules_of(report_of(view))["min-copies"]["status"] == "unknown", "none is converted yet"
     for name in ALL:
         view = with_pod(view, name, reservation=replace(place(1), volumes=()))

@@ -43,8 +43,8 @@ def running(svc_yml=SVC_YML, policy=POLICY):
         service=service,
         configs={"config-1": service},
         pods={each.name: each for each in pods},
-        backups={"backup-nightly": BackupRecord("backup-nightly", NOW - 7200, made)},
-        repositories_checked=NOW,
+        backup_records={"backup-nightly": BackupRecord("backup-nightly", NOW - 7200, made)},
+        repositories_checked_at=NOW,
         policy_in_force=in_force(policy),
     )
 

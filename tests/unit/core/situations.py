@@ -19,12 +19,12 @@ from benchmarks.in_memory import (
 )
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.errors import Outcome
+from holdfast.core import operator_commands as od
+from holdfast.core.errors import CommandOutcome
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.records.pods import Pod
-from holdfast.core.roles.election import Answer
+from holdfast.core.roles.election import RoleAnswer
 from holdfast.engine.inbox import MAX_WEIGHT_PER_STEP, STATUS_WEIGHT
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.parse import parse_offers
@@ -117,11 +117,11 @@ class Stepper:
             effects += self.step(batch or [ev.Tick()])
         return effects
 
-    def order(self, order: od.Order) -> list[ef.Effect]:
+    def order(self, order: od.AnyCommand) -> list[ef.Effect]:
         """Have the order carried out. Raises AssertionError if it is refused."""
         effects = self.tell([order])
         replies = [each for each in effects if isinstance(each, ef.Reply)]
-        assert [each.outcome for each in replies] == [Outcome.DONE], replies
+        assert [each.outcome for each in replies] == [CommandOutcome.DONE], replies
         return effects
 
     def wait(self, seconds: int) -> None:
@@ -168,15 +168,15 @@ def _like(pod: Pod, index: int, config_id: str) -> Pod:
     (task,), held = pod.tasks, pod.reservation
     assert held is not None
     task = replace(task, id=f"{NAME}__node-{index}-server__0", config_id=config_id)
-    task = replace(task, reached=task.reached and config_id)
+    task = replace(task, goal_reached_under=task.goal_reached_under and config_id)
     volumes = tuple(
         replace(v, id=f"data-{index}", resource_id=f"disk-{index}") for v in held.volumes
     )
     agent = index // PODS_PER_AGENT
     held = replace(held, agent_id=f"agent-{agent}", hostname=f"host-{agent}")
     held = replace(held, resource_id=f"own-{index}", volumes=volumes)
-    deployed = pod.deployed and config_id
-    return replace(pod, index=index, tasks=(task,), reservation=held, deployed=deployed)
+    deployed = pod.deployed_config_id and config_id
+    return replace(pod, index=index, tasks=(task,), reservation=held, deployed_config_id=deployed)
 
 
 def reconcile(stepper: Stepper, state: TaskState = TaskState.RUNNING, service: str = NAME) -> None:
@@ -283,7 +283,10 @@ def wide_update(pods: int) -> Situation:
 def _zone_lost(definition: Definition) -> Situation:
     stepper = deployed(definition)
     lose_zone(stepper)
-    assert len(stepper.scheduler.view(stepper.now).services[NAME].verdicts) == definition.pods // 3
+    assert (
+        len(stepper.scheduler.view(stepper.now).services[NAME].recovery_decisions)
+        == definition.pods // 3
+    )
     return _with_statuses(stepper)
 
 
@@ -322,7 +325,7 @@ def _failing_checks(pods: int) -> Stepper:
     stepper = deployed(Definition(pods, task=CHECK))
     report_all(stepper, stepper.pods())
     report_all(stepper, third(stepper), failing_for=60.0)
-    assert len(stepper.scheduler.view(stepper.now).services[NAME].upkeep.unready) == pods // 3
+    assert len(stepper.scheduler.view(stepper.now).services[NAME].maintenance.unready) == pods // 3
     return stepper
 
 
@@ -339,13 +342,16 @@ def update_with_failing_checks(pods: int) -> Situation:
 def _answers(pods: Iterable[Pod]) -> Iterator[ev.Event]:
     """Yield what these instances say of their role: the first of the service leads."""
     for pod in pods:
-        yield ev.RoleAnswered(NAME, "first", Answer(pod.name, pod.tasks[0].id, pod.index == 0))
+        yield ev.RoleAnswered(NAME, "first", RoleAnswer(pod.name, pod.tasks[0].id, pod.index == 0))
 
 
 def _with_leader(pods: int) -> Stepper:
     stepper = deployed(Definition(pods, task=PORT, more=ROLE))
     stepper.tell(_answers(stepper.pods()))
-    assert stepper.scheduler.view(stepper.now).services[NAME].roles["first"].leader == "node-0"
+    assert (
+        stepper.scheduler.view(stepper.now).services[NAME].endpoint_roles["first"].leader
+        == "node-0"
+    )
     return stepper
 
 
@@ -431,5 +437,5 @@ def many_services(services: int) -> Situation:
         reconcile(stepper, service=order.spec.name)
     stepper.wait(15)
     views = stepper.scheduler.view(stepper.now).services
-    assert all(view.deployed for view in views.values())
+    assert all(view.deployed_config_id for view in views.values())
     return stepper, blinking(stepper.pods(f"s{services - 1}"))

@@ -13,10 +13,10 @@ from hypothesis import strategies as st
 
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import open_ledger
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.reservations import Volume
-from holdfast.core.updates.update import update
+from holdfast.core.updates.update import try_update
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (
     Goal,
@@ -159,7 +159,7 @@ class Operator:
         ledger, new = self.records(), definition(wish)
         former = ledger.service
         ledger.take_writes()  # of its start
-        refused = update(ledger, new)
+        refused = try_update(ledger, new)
         if refused:
             assert ledger.service == former
             assert ledger.take_writes() == []
@@ -174,7 +174,7 @@ class Operator:
         """Whether something that exists is the reason."""
         ledger = self.records()
         path, _, _ = reason.partition(":")
-        given_up = [left.former for left in ledger.retired.values()]
+        given_up = [left.former_record for left in ledger.retired.values()]
         used = [pod for pod in ledger.pods.values() if self.world.has_run(pod)]
         if path == "scheduler.user":
             return any(map(self.world.has_run, (*used, *given_up)))
@@ -225,9 +225,9 @@ class Operator:
         """The present definition can be changed in what has no data, and what runs can be had
         again: but for instances that have data by now, and would go."""
         ledger = self.records()
-        assert update(self.records(), definition(replace(self.wishes[-1], version=9))) == ()
-        if ledger.deployed is not None:
-            for reason in update(self.records(), ledger.configs[ledger.deployed]):
+        assert try_update(self.records(), definition(replace(self.wishes[-1], version=9))) == ()
+        if ledger.deployed_config_id is not None:
+            for reason in try_update(self.records(), ledger.configs[ledger.deployed_config_id]):
                 path = reason.partition(":")[0].split(".")
                 assert path[0] == "pods", reason
                 assert path[2:] in ([], ["count"]), reason
@@ -240,10 +240,10 @@ class Operator:
             if not world.agents[f"agent-{number}"].reachable:
                 world.find(number)
         for _ in range(20):
-            if world.status() is not Status.COMPLETE:
+            if world.status() is not PlanStatus.COMPLETE:
                 world.settle(1, after=60.0)  # pauses after failures
                 world.settle(8)
-        assert world.status() is Status.COMPLETE, dict(world.core.view(world.now).explanations)
+        assert world.status() is PlanStatus.COMPLETE, dict(world.core.view(world.now).explanations)
         for spec, index in world.core.ledger.service.instances():
             held = world.pod(f"{spec.type}-{index}").reservation
             assert held is not None

@@ -5,12 +5,12 @@ from functools import cache
 
 import pytest
 
-from holdfast.core.conditions.availability import availability
-from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.condition import SCHEDULER, condition, instance
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.availability import service_availability
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.conditions.condition import SCHEDULER, instance_subject, make_condition
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.roles.status import RoleStatus
-from holdfast.core.view import Link, Upkeep
+from holdfast.core.view import MaintenanceState, MesosLink
 from holdfast.mesos.messages import TaskState
 from holdfast.ready_made import FILE, SERVICES
 from holdfast.service.load import load
@@ -30,12 +30,14 @@ def running(name, count=None, down="", state=TaskState.FAILED):
         tasks = (task(its, name=each) for each in spec.vital_tasks)
         pods[f"{spec.type}-{index}"] = pod(index, *tasks, type=spec.type)
     roles = {each.name: RoleStatus(f"{each.pod}-0") for each in service.endpoints if each.role}
-    view = replace(all_well(), service=service, configs={"config-1": service}, deployed="config-1")
-    return replace(view, pods=pods, roles=roles)
+    view = replace(
+        all_well(), service=service, configs={"config-1": service}, deployed_config_id="config-1"
+    )
+    return replace(view, pods=pods, endpoint_roles=roles)
 
 
 def said(view, *found, **changes):
-    return str(availability(replace(view, **changes), found))
+    return str(service_availability(replace(view, **changes), found))
 
 
 @pytest.mark.parametrize(
@@ -66,17 +68,17 @@ def said(view, *found, **changes):
     ],
 )
 def test_ready_made_services(name, count, down, state, following):
-    result = availability(running(name, count, down), ())
+    result = service_availability(running(name, count, down), ())
     assert (result.state, result.next_failure) == (state, following)
 
 
 @pytest.mark.parametrize(
     "evidence",
     [
-        {"upkeep": Upkeep(down={"etcd-1": False})},
-        {"upkeep": Upkeep(unready={"etcd-1"})},
-        {"upkeep": Upkeep(overdue={"etcd-1": NOW})},
-        {"link": Link(silent={"etcd-1"})},
+        {"maintenance": MaintenanceState(down={"etcd-1": False})},
+        {"maintenance": MaintenanceState(unready={"etcd-1"})},
+        {"maintenance": MaintenanceState(overdue_reports={"etcd-1": NOW})},
+        {"mesos_link": MesosLink(silent_instances={"etcd-1"})},
     ],
 )
 def test_only_instances_that_are_known_to_serve_count(evidence):
@@ -86,16 +88,20 @@ def test_only_instances_that_are_known_to_serve_count(evidence):
 
 def test_what_depends_on_missing_evidence_is_unknown():
     view = running("etcd")
-    no_master = condition(Code.MESOS_DISCONNECTED, SCHEDULER, NOW, "", "")
+    no_master = make_condition(ConditionCode.MESOS_DISCONNECTED, SCHEDULER, NOW, "", "")
     assert said(view, no_master).startswith("Unknown: the scheduler")
-    assert said(view, link=Link(awaits_master=True)).startswith("Unknown: Mesos")
-    assert said(view, upkeep=Upkeep(overdue={"etcd-0": NOW})).startswith("Unknown: etcd-0")
-    assert said(view, roles={}) == "Unknown: 3 of 3 ready, but the leader is not known"
+    assert said(view, mesos_link=MesosLink(awaits_master=True)).startswith("Unknown: Mesos")
+    assert said(view, maintenance=MaintenanceState(overdue_reports={"etcd-0": NOW})).startswith(
+        "Unknown: etcd-0"
+    )
+    assert said(view, endpoint_roles={}) == "Unknown: 3 of 3 ready, but the leader is not known"
 
 
 def test_a_single_instance_needs_its_volume_and_its_agent():
     view = running("redis")
-    hangs = affecting(view, Code.VOLUME_HANGS, instance("redis-0"), NOW, "", "")
+    hangs = make_instance_condition(
+        view, ConditionCode.VOLUME_HANGS, instance_subject("redis-0"), NOW, "", ""
+    )
     assert said(view, hangs) == "Unknown: redis-0 may not serve (volume-hangs)"
     cut_off = running("redis", down="redis-0", state=TaskState.UNREACHABLE)
     assert said(cut_off) == "Outage: 0 of 1 ready, unless unreachable agents still serve"
@@ -109,15 +115,15 @@ def test_instances_on_one_machine_fail_together():
 
 def test_ready_instances_need_exactly_one_leader():
     view = running("etcd")
-    assert said(view, roles={"leader": RoleStatus(None)}).startswith("Outage: no leader")
+    assert said(view, endpoint_roles={"leader": RoleStatus(None)}).startswith("Outage: no leader")
     split = RoleStatus("etcd-0", withheld=("etcd-1",))
-    assert said(view, roles={"leader": split}).startswith("Impaired: several")
+    assert said(view, endpoint_roles={"leader": split}).startswith("Impaired: several")
 
 
 def test_instances_that_have_yet_to_join_are_no_outage():
     view = running("etcd")
     assert said(view, service=definition("etcd", 7)).startswith("Serving: 3 of 3 ready; tolerates")
-    assert said(view, pods={}, deployed=None, updating=False) == "Starting: 0 of 3 ready"
+    assert said(view, pods={}, deployed_config_id=None, updating=False) == "Starting: 0 of 3 ready"
 
 
 @pytest.mark.parametrize("name", ["kafka", "cassandra", "seaweedfs", "nats", "rabbitmq", "hdfs"])
@@ -135,5 +141,7 @@ def test_the_next_failure_can_hit_a_pod_type_that_is_complete():
 
 def test_an_instance_that_is_ready_but_not_counted_is_named():
     view = running("etcd")
-    silent = affecting(view, Code.ROLE_UNANSWERED, instance("etcd-1"), NOW, "", "")
+    silent = make_instance_condition(
+        view, ConditionCode.ROLE_UNANSWERED, instance_subject("etcd-1"), NOW, "", ""
+    )
     assert "serving with 2 of 3 (etcd-1 in doubt: role-unanswered)" in said(view, silent)

@@ -7,14 +7,14 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.certificate_renewal import due, outdated
+from holdfast.core import operator_commands as od
+from holdfast.core.certificate_renewal import instances_with_outdated_certificates, renewal_reason
 from holdfast.core.launch.secrets import VALIDITY_SECONDS
-from holdfast.core.orders import Verb
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.core.records.encode import pod_from_json, pod_to_json
-from holdfast.core.records.task_records import Certified
+from holdfast.core.records.task_records import TaskCertificates
 from holdfast.core.settings import CoreSettings
-from holdfast.core.shortage import Shortage, Signer, Stage
+from holdfast.core.shortage import RotationStage, Shortage, Signer
 from holdfast.core.tasks.echo import asks_for_echo
 from holdfast.mesos.messages import TaskState
 from holdfast.service.disruption_model import DisruptionCheck
@@ -49,7 +49,7 @@ class Renewing(World):
 
     def again(self, signer: Signer) -> None:
         """The scheduler starts once more, with that authority."""
-        self.conduct = CoreSettings(renew_before=self.before)
+        self.core_settings = CoreSettings(renew_before=self.before)
         self.start(self.core.ledger.service, signed_by(signer))
 
     def well(self) -> bool:
@@ -59,17 +59,17 @@ class Renewing(World):
 
     def ends(self) -> list[float]:
         pods = self.core.view(self.now).pods.values()
-        return [t.certified.ends for pod in pods for t in pod.tasks if t.certified]
+        return [t.certificates.ends for pod in pods for t in pod.tasks if t.certificates]
 
 
 def test_it_is_noted_what_a_task_was_given() -> None:
     world = Renewing()
     pod = world.core.view(world.now).pods["db-0"]
     (held,) = pod.tasks
-    assert held.certified == Certified(held.launched + VALIDITY_SECONDS, "ours")
+    assert held.certificates == TaskCertificates(held.launched_at + VALIDITY_SECONDS, "ours")
     assert pod_from_json(pod_to_json(pod)) == pod
     world.again(Signer("ours", world.now + 40 * DAY))
-    world.order(Verb.POD_RESTART, "db-0")
+    world.order(CommandVerb.POD_RESTART, "db-0")
     world.until(world.well)
     assert min(world.ends()) == pytest.approx(world.now + 40 * DAY, abs=3600), "no longer than ours"
 
@@ -113,10 +113,14 @@ def test_one_is_restarted_after_the_other_and_then_nobody() -> None:
 def test_those_of_another_authority_are_renewed_too() -> None:
     world = Renewing()
     world.again(Signer("theirs", 1e12))
-    assert outdated(world.core.ledger, Signer("theirs", 1e12)) == ["db-0", "db-1", "db-2"]
+    assert instances_with_outdated_certificates(world.core.ledger, Signer("theirs", 1e12)) == [
+        "db-0",
+        "db-1",
+        "db-2",
+    ]
     world.settle(100)
     assert sorted(world.names_launched()) == ["db-0-a", "db-1-a", "db-2-a"]
-    assert outdated(world.core.ledger, Signer("theirs", 1e12)) == []
+    assert instances_with_outdated_certificates(world.core.ledger, Signer("theirs", 1e12)) == []
 
 
 def test_one_that_was_made_by_a_clock_years_ahead_is_renewed_once_that_is_right() -> None:
@@ -124,7 +128,7 @@ def test_one_that_was_made_by_a_clock_years_ahead_is_renewed_once_that_is_right(
     world = Renewing(before=DAY)
     world.now += 200 * DAY
     world.again(OURS)
-    world.order(Verb.POD_RESTART, "db-0")
+    world.order(CommandVerb.POD_RESTART, "db-0")
     world.until(world.well)
     world.now -= 200 * DAY
     world.again(OURS)
@@ -137,7 +141,7 @@ def test_an_authority_that_ends_itself_is_no_reason_for_restarts() -> None:
     world = Renewing(before=180 * DAY)
     short = Signer("ours", world.now + 20 * DAY)
     world.again(short)
-    world.order(Verb.POD_RESTART, "db-0")
+    world.order(CommandVerb.POD_RESTART, "db-0")
     world.until(world.well)
     world.forget()
     world.settle(50)
@@ -146,11 +150,11 @@ def test_an_authority_that_ends_itself_is_no_reason_for_restarts() -> None:
 
 def test_it_stops_nothing_that_a_paused_recovery_would_not_start() -> None:
     world = Renewing()
-    assert world.order(Verb.PLAN_INTERRUPT, "recovery") == 200
+    assert world.order(CommandVerb.PLAN_INTERRUPT, "recovery") == 200
     world.now += 336 * DAY
     world.settle(30)
     assert world.killed == []
-    assert world.order(Verb.PLAN_CONTINUE, "recovery") == 200
+    assert world.order(CommandVerb.PLAN_CONTINUE, "recovery") == 200
     world.until(lambda: bool(world.launched))
 
 
@@ -172,7 +176,7 @@ def test_a_disruption_check_is_asked_first() -> None:
 
 def test_who_is_paused_is_left_alone() -> None:
     world = Renewing(max_unavailable=2)
-    assert world.order(Verb.POD_PAUSE, "db-1") == 200
+    assert world.order(CommandVerb.POD_PAUSE, "db-1") == 200
     world.settle(20)
     world.forget()
     world.again(Signer("theirs", 1e12))
@@ -184,9 +188,9 @@ def test_what_is_dead_or_has_no_certificate_is_not_due() -> None:
     world = Renewing()
     pod = world.core.view(world.now).pods["db-0"]
     later = world.now + 360 * DAY
-    assert due(pod, OURS, 30 * DAY, later)
-    bare = replace(pod, tasks=tuple(replace(t, certified=None) for t in pod.tasks))
-    assert due(bare, OURS, 30 * DAY, later) == ""
+    assert renewal_reason(pod, OURS, 30 * DAY, later)
+    bare = replace(pod, tasks=tuple(replace(t, certificates=None) for t in pod.tasks))
+    assert renewal_reason(bare, OURS, 30 * DAY, later) == ""
 
 
 # -- another authority ------------------------------------------------------------------------
@@ -201,25 +205,25 @@ def rotating(world: Renewing, **parts: Any) -> list[object]:
 
 def test_each_step_waits_until_all_are_of_the_one_before() -> None:
     world = Renewing(before=None)
-    world.again(Signer("1", 1e12, Stage.ALONE))
+    world.again(Signer("1", 1e12, RotationStage.ALONE))
     assert rotating(world) == [409]
     assert "db-0, db-1, db-2 have certificates from before the last step" in world.answer
     assert rotating(world, force=True) == [200, ef.RotateAuthority("1")]
     for name in ("db-0", "db-1", "db-2"):
         assert rotating(world) == [409]
-        assert world.order(Verb.POD_RESTART, name) == 200
+        assert world.order(CommandVerb.POD_RESTART, name) == 200
         world.until(world.well)
     assert rotating(world) == [200, ef.RotateAuthority("1")]
     assert "step 1 of 3" in world.answer
-    world.step(signed_by(Signer("2", 1e12, Stage.COMING)))
+    world.step(signed_by(Signer("2", 1e12, RotationStage.COMING)))
     assert rotating(world) == [409]
 
 
 def test_who_cannot_be_reached_counts() -> None:
     world = Renewing(before=None)
-    world.again(Signer("1", 1e12, Stage.COMING))
+    world.again(Signer("1", 1e12, RotationStage.COMING))
     for name in ("db-0", "db-1"):
-        world.order(Verb.POD_RESTART, name)
+        world.order(CommandVerb.POD_RESTART, name)
         world.until(world.well)
     lost = next(a for a in world.agents.values() if any("db-2" in id_ for id_ in a.tasks))
     world.lose(lost.number)
@@ -232,7 +236,7 @@ def test_an_authority_of_the_operators_is_not_rotated() -> None:
     assert rotating(world) == [409]
     assert "--tls-ca-certificate" in world.answer
     bare = World(build(task("a")))
-    assert bare.order(Verb.AUTHORITY_ROTATE, "own") == 409
+    assert bare.order(CommandVerb.AUTHORITY_ROTATE, "own") == 409
 
 
 def test_nothing_is_renewed_before_mesos_has_reported_all_instances():
@@ -251,9 +255,9 @@ def test_a_renewal_waits_for_a_one_off_task_until_half_of_its_time_is_over(hangs
     tasks = task("a", transport_encryption=TLS), task("repair", Goal.FINISH)
     service = build(*tasks, deploy=(("a",),), plans=(plan("repair", "repair"),))
     world = World(service)
-    world.conduct = CoreSettings(renew_before=30 * DAY)
+    world.core_settings = CoreSettings(renew_before=30 * DAY)
     world.start(service, signed_by(OURS))
-    world.settle().order(Verb.PLAN_START, "repair")
+    world.settle().order(CommandVerb.PLAN_START, "repair")
     world.until(lambda: "db-0-repair" in world.running())
     world.settle().now += 336 * DAY
     assert world.settle(30).killed == []

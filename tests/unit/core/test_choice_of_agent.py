@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.mesos.messages import TaskState
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import RUNS, World
@@ -40,7 +40,7 @@ def test_an_agent_that_starts_nothing_is_left_while_others_of_the_service_run() 
     for _ in range(4):
         world.settle(4, after=60.0)
     assert host(world, "db-1") not in (refusing, host(world, "db-0"))
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
     assert [left.pod for left in world.core.ledger.retired.values()] == ["db-1"]
 
 

@@ -4,8 +4,8 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from holdfast.core import events as ev
-from holdfast.core.records.plan import Status
-from holdfast.core.tasks.tracker import not_from_the_future
+from holdfast.core.records.plan import PlanStatus
+from holdfast.core.tasks.tracker import without_future_times
 from holdfast.engine.loop import Engine
 from holdfast.state.memory import MemoryStore
 from tests.made_up_master import MadeUpMaster
@@ -50,12 +50,12 @@ def test_what_was_stored_with_a_clock_that_was_ahead_is_tried_again_in_time() ->
     world.behaviour["node"] = CRASHES
     world.end("db-0-node")
     world.settle(30)
-    assert world.status("recovery") is Status.DELAYED
+    assert world.status("recovery") is PlanStatus.DELAYED
     world.now -= 7200.0
     world.behaviour.clear()
     world.start(build(task("node")))
     pod = world.pod("db-0")
-    assert all(t.since <= world.now and t.launched <= world.now for t in pod.tasks)
+    assert all(t.since <= world.now and t.launched_at <= world.now for t in pod.tasks)
     world.until(lambda: "db-0-node" in world.running(), 330)
     assert any("a time in the future" in text for text in world.decisions)
 
@@ -63,7 +63,7 @@ def test_what_was_stored_with_a_clock_that_was_ahead_is_tried_again_in_time() ->
 def test_clocks_that_differ_a_little_change_no_record() -> None:
     world = deployed(build(task("node")))
     pod = world.pod("db-0")
-    assert not_from_the_future(pod, world.now - 50.0, 300.0) is pod
+    assert without_future_times(pod, world.now - 50.0, 300.0) is pod
     ahead = replace(pod, tasks=tuple(replace(t, since=world.now + 3600.0) for t in pod.tasks))
-    mended = not_from_the_future(ahead, world.now, 300.0)
+    mended = without_future_times(ahead, world.now, 300.0)
     assert [t.since for t in mended.tasks] == [world.now]

@@ -7,9 +7,9 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.launch.inputs import LaunchSettings
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.mesos.messages import MasterInfo, Offer, OperationStatus, TaskState, TaskStatus
 from holdfast.mesos.status_signs import signs_in
 from holdfast.service.model import ServiceSpec
@@ -55,7 +55,7 @@ class Driver(Process):
     def task_id(self, pod: str) -> str:
         return self.core.ledger.pods[pod].tasks[0].id
 
-    def deploy_status(self) -> Status:
+    def deploy_status(self) -> PlanStatus:
         return self.core.view(self.now).plans[0].status
 
     def run(self, count: int) -> None:
@@ -102,7 +102,7 @@ def test_first_instance_is_stored_before_it_is_launched() -> None:
 def test_serial_deploy_goes_on_when_the_task_runs() -> None:
     driver = Driver(service())
     driver.run(3)
-    assert driver.deploy_status() is Status.COMPLETE
+    assert driver.deploy_status() is PlanStatus.COMPLETE
     hosts = {p.reservation.hostname for p in driver.core.ledger.pods.values() if p.reservation}
     assert hosts == {"host-1", "host-2", "host-3"}
 
@@ -173,7 +173,7 @@ def test_unreachable_task_that_returns_is_not_restarted() -> None:
     driver.status(driver.task_id("db-0"), TaskState.UNREACHABLE)
     effects = driver.status(driver.task_id("db-0"), TaskState.RUNNING, after=100)
     assert not of(ef.Kill, effects)
-    assert driver.core.view(driver.now).plans[1].status is Status.COMPLETE
+    assert driver.core.view(driver.now).plans[1].status is PlanStatus.COMPLETE
 
 
 def test_restart_kills_and_starts_in_place() -> None:
@@ -266,7 +266,7 @@ def test_volume_is_destroyed_only_when_named() -> None:
     assert of(ef.Revive, driver(ev.Tick(), after=6)), "a second look is asked for"
     driver.offer(offer(1))
     assert not driver.core.ledger.retired
-    assert not driver.core.ledger.intents
+    assert not driver.core.ledger.destroy_intents
 
 
 def test_unknown_reservation_is_quarantined() -> None:
@@ -304,7 +304,7 @@ def test_a_restarted_scheduler_starts_nothing_before_mesos_has_told_what_there_i
     again.status(again.task_id("db-0"), TaskState.RUNNING)
     assert not operations(again.offer(offer(2), after=20)), "the master has not told of all tasks"
     again.subscribe()
-    again.status(again.core.ledger.roll_call, TaskState.UNKNOWN)
+    again.status(again.core.ledger.sentinel_task_id, TaskState.UNKNOWN)
     assert not operations(again.offer(offer(2), after=0.5)), "others may still offer a volume"
     assert "LAUNCH" in operations(again.offer(offer(2), after=1))
 
@@ -334,11 +334,11 @@ def test_a_task_that_no_record_ever_had_is_left_alone_and_not_doubled() -> None:
     (told,) = [each.text for each in of(ef.Log, effects) if each.warning]
     assert newer in told
     assert not operations(again.offer(offer(3), after=1)), "the master has not told of all tasks"
-    again.status(again.core.ledger.roll_call, TaskState.UNKNOWN)
+    again.status(again.core.ledger.sentinel_task_id, TaskState.UNKNOWN)
     assert not operations(again.offer(offer(3), after=2))
     why = again.core.view(again.now).explanations["db-1"].agents.values()
     assert any(newer in each for each in why)
-    assert newer in again.core.view(again.now).notes[0]
+    assert newer in again.core.view(again.now).operator_notes[0]
     again(od.KillOrphan(newer, agent="agent-1", id="k"))
     again.status(newer, TaskState.KILLED)
     assert not operations(again.offer(offer(3), after=1)), "its volume may be offered soon"
@@ -355,7 +355,7 @@ def test_an_instance_does_not_start_beside_a_volume_of_its_own_that_no_record_kn
     driver.store.records.update(copy)
     again = Driver(service(2), driver.store)
     again.subscribe()
-    again.status(again.core.ledger.roll_call, TaskState.UNKNOWN)
+    again.status(again.core.ledger.sentinel_task_id, TaskState.UNKNOWN)
     there = (offer(3), offer(2, reserved=reserved))
     assert not operations(again.offer(*there, after=2))
     why = " ".join(again.core.view(again.now).explanations["db-1"].agents.values())
@@ -385,7 +385,7 @@ def test_cpus_and_memory_given_back_since_the_records_were_copied_are_reserved_a
     driver.status(driver.task_id("db-0"), TaskState.RUNNING)
     again = Driver(service(1), driver.store)
     again.subscribe()
-    again.status(again.core.ledger.roll_call, TaskState.UNKNOWN)
+    again.status(again.core.ledger.sentinel_task_id, TaskState.UNKNOWN)
     again.status(again.task_id("db-0"), TaskState.GONE)
     volume = [resource for resource in reserved if "disk" in resource]
     assert not operations(again.offer(offer(1, reserved=volume), after=10)), "more may be offered"
@@ -515,10 +515,10 @@ def test_restarted_scheduler_restarts_nothing() -> None:
     effects = again.subscribe()
     assert not of(ef.Kill, effects)
     asked = {task for r in of(ef.Reconcile, effects) for task, _ in r.tasks}
-    assert asked == {*ids.values(), again.core.ledger.roll_call}
+    assert asked == {*ids.values(), again.core.ledger.sentinel_task_id}
     for task_id in ids.values():
         assert not of(ef.Kill, again.status(task_id, TaskState.RUNNING))
-    assert again.deploy_status() is Status.COMPLETE
+    assert again.deploy_status() is PlanStatus.COMPLETE
 
 
 def test_crash_loop_backs_off() -> None:
@@ -546,7 +546,7 @@ def test_update_rolls_one_instance_at_a_time() -> None:
     assert not of(ef.Kill, again.subscribe()), "Mesos has yet to tell how all are"
     again.status(driver.task_id("db-0"), TaskState.RUNNING)
     again.status(driver.task_id("db-1"), TaskState.RUNNING)
-    effects = again.status(again.core.ledger.roll_call, TaskState.UNKNOWN)
+    effects = again.status(again.core.ledger.sentinel_task_id, TaskState.UNKNOWN)
     assert [kill.task_id for kill in of(ef.Kill, effects)] == [driver.task_id("db-0")]
 
 
@@ -555,7 +555,7 @@ def test_refused_update_keeps_the_old_target_and_says_why() -> None:
     driver.run(2)
     again = Driver(service(1), driver.store)
     assert again.errors
-    assert again.deploy_status() is Status.ERROR
+    assert again.deploy_status() is PlanStatus.ERROR
     assert not of(ef.Kill, again.subscribe())
 
 

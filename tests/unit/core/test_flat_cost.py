@@ -7,7 +7,7 @@ import pytest
 
 from benchmarks.in_memory import MASTER
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.effects import Decline, Write
 from holdfast.core.pacing import SLICE
 from tests.sampling import sample
@@ -43,7 +43,7 @@ def test_the_measured_events_reach_the_core(name: str) -> None:
     effects = stepper.step(next(events))
     after = stepper.scheduler.view(stepper.now).services[NAME]
     if name.startswith("report"):
-        assert after.evidence.checked != before.evidence.checked
+        assert after.evidence.check_reports != before.evidence.check_reports
     else:
         assert any(isinstance(each, Write | Decline) for each in effects)
 

@@ -6,8 +6,8 @@ from enum import StrEnum
 
 import pytest
 
-from holdfast.core import orders as od
-from holdfast.core.records.plan import Status
+from holdfast.core import operator_commands as od
+from holdfast.core.records.plan import PlanStatus
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, ServiceSpec, TaskSpec, VolumeSpec
 from tests.unit.core.made_up_offers import service
@@ -76,7 +76,7 @@ def runs_again(world: World) -> bool:
     world.settle(20)
     assert world.running() <= {"db-0-node"}
     return world.running() == {"db-0-node"} and all(
-        plan.status is Status.COMPLETE for plan in world.core.view(world.now).plans
+        plan.status is PlanStatus.COMPLETE for plan in world.core.view(world.now).plans
     )
 
 
@@ -89,15 +89,15 @@ def fails_over(world: World) -> None:
 
 
 def pauses(world: World) -> None:
-    assert world.order(od.Verb.POD_PAUSE, "db-0") == 200
+    assert world.order(od.CommandVerb.POD_PAUSE, "db-0") == 200
 
 
 def restarts(world: World) -> None:
-    assert world.order(od.Verb.POD_RESTART, "db-0") == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-0") == 200
 
 
 def deploys_anew(world: World) -> None:
-    assert world.order(od.Verb.PLAN_RESTART, "deploy") in (200, 208)
+    assert world.order(od.CommandVerb.PLAN_RESTART, "deploy") in (200, 208)
 
 
 def rolls_back(world: World) -> None:
@@ -124,7 +124,7 @@ def test_it_starts_again_on_its_agent_whatever_its_id(
     if meanwhile is pauses:
         world.settle(20)
         assert world.running() == {"db-0-node"}
-        assert world.order(od.Verb.POD_RESUME, "db-0") == 200
+        assert world.order(od.CommandVerb.POD_RESUME, "db-0") == 200
     assert runs_again(world)
     held = world.pod("db-0").reservation
     assert held is not None

@@ -1,8 +1,8 @@
 """What an instance owes before it starts, and what it is told of whom it takes over from."""
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.records.encode import pod_from_json, pod_to_json
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.pods import Predecessor
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import HookSpec, HooksSpec, ReadinessCheckSpec
@@ -31,11 +31,11 @@ def test_a_failed_hook_is_owed_again() -> None:
     world = World(PAIR)
     world.behaviour = {"a": (TaskState.FAILED,), "b": (TaskState.FAILED,)}
     world.settle(3)
-    assert world.pod("db-0").hook == "create"
+    assert world.pod("db-0").pending_hook == "create"
     world.behaviour = {}
     world.settle(20)
-    assert world.status() is Status.COMPLETE
-    assert world.pod("db-0").hook is None
+    assert world.status() is PlanStatus.COMPLETE
+    assert world.pod("db-0").pending_hook is None
 
 
 def test_a_replaced_instance_knows_where_its_predecessor_was() -> None:
@@ -44,7 +44,7 @@ def test_a_replaced_instance_knows_where_its_predecessor_was() -> None:
     assert former
     assert "REPLACED_IP" not in world.environment("db-0-a")
     world.behaviour = {"a": (), "b": ()}
-    world.order(od.Verb.POD_REPLACE, "db-0")
+    world.order(od.CommandVerb.POD_REPLACE, "db-0")
     world.until(lambda: len(world.launched) == 2)
     for name in ("db-0-a", "db-0-b"):
         assert hook(world, name) == "replace"
@@ -59,19 +59,22 @@ def test_the_predecessor_is_told_until_the_instance_is_deployed() -> None:
     first = world.pod("db-0").reservation
     assert first
     world.ready = False
-    world.order(od.Verb.POD_REPLACE, "db-0")
+    world.order(od.CommandVerb.POD_REPLACE, "db-0")
     world.until(lambda: world.pod("db-0").has_live_tasks)
     world.settle(2)
     second = world.pod("db-0")
     assert second.reservation != first
-    assert (second.hook, second.replaced) == (None, Predecessor(first.ip, first.hostname))
-    world.order(od.Verb.POD_REPLACE, "db-0")
-    assert world.pod("db-0").replaced == second.replaced, "the second never served"
+    assert (second.pending_hook, second.predecessor) == (
+        None,
+        Predecessor(first.ip, first.hostname),
+    )
+    world.order(od.CommandVerb.POD_REPLACE, "db-0")
+    assert world.pod("db-0").predecessor == second.predecessor, "the second never served"
     world.ready = True
-    world.until(lambda: world.status("recovery") is Status.COMPLETE)
+    world.until(lambda: world.status("recovery") is PlanStatus.COMPLETE)
     assert world.environment("db-0-a")["REPLACED_IP"] == first.ip
-    assert world.pod("db-0").replaced is None
-    world.order(od.Verb.POD_RESTART, "db-0")
+    assert world.pod("db-0").predecessor is None
+    world.order(od.CommandVerb.POD_RESTART, "db-0")
     world.forget()
     world.until(lambda: bool(world.launched))
     assert "REPLACED_IP" not in world.environment("db-0-a")
@@ -81,17 +84,17 @@ def test_an_instance_that_never_ran_has_no_predecessor() -> None:
     world = World(PAIR, 2)
     world.behaviour = {"a": (), "b": ()}
     world.until(lambda: len(world.running()) == 2)
-    world.order(od.Verb.POD_REPLACE, "db-0")
+    world.order(od.CommandVerb.POD_REPLACE, "db-0")
     pod = world.pod("db-0")
-    assert (pod.hook, pod.replaced) == ("create", None)
+    assert (pod.pending_hook, pod.predecessor) == ("create", None)
 
 
 def test_the_record_keeps_the_predecessor() -> None:
     world = deployed(PAIR, agents=2)
-    world.order(od.Verb.POD_REPLACE, "db-0")
+    world.order(od.CommandVerb.POD_REPLACE, "db-0")
     pod = world.pod("db-0")
-    assert pod.replaced is not None
+    assert pod.predecessor is not None
     assert pod_from_json(pod_to_json(pod)) == pod
     former = pod_to_json(pod)
     del former["replaced"]
-    assert pod_from_json(former).replaced is None
+    assert pod_from_json(former).predecessor is None

@@ -4,7 +4,7 @@ import gc
 import weakref
 from dataclasses import replace
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.records.encode import pod_from_json, pod_to_json
 from holdfast.core.records.packed_executor import PackedExecutor
 from holdfast.service.hosted import Hosted
@@ -22,7 +22,7 @@ def test_nothing_keeps_the_former_core_after_an_update():
     world = deployed()
     world.scheduler.view(world.now)
     parts = (part for part in vars(world.core._parts).values() if hasattr(part, "__dict__"))
-    handed_over = world.core.ledger, world.core.memory.news
+    handed_over = world.core.ledger, world.core.memory.freshness
     former = [weakref.ref(part) for part in parts if part not in handed_over]
     spec = replace(world.core.ledger.service, web_url="http://example.org")
     world.step(od.DefineService("update", Hosted(spec.name, "", {}, {}), spec))

@@ -8,8 +8,8 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.records.unrecorded import NOWHERE
+from holdfast.core import operator_commands as od
+from holdfast.core.records.unrecorded import MADE_UP_AGENT_ID
 from holdfast.mesos.messages import TaskState, TaskStatus
 from tests.unit.core.framework.test_scheduler import MultiWorld, hosted
 
@@ -72,7 +72,7 @@ class Chaos(MultiWorld):
         super().round(after)
         asked, self.asked = self.asked, set()
         for task_id, agent_id in sorted(asked, key=str):
-            if agent_id == NOWHERE:
+            if agent_id == MADE_UP_AGENT_ID:
                 self.step(ev.StatusReceived(TaskStatus(task_id, TaskState.UNKNOWN)))
                 continue
             agent = self.agents[agent_id or "agent-1"]

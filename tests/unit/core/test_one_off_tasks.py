@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from holdfast.core import orders as od
-from holdfast.core.records.plan import Status
+from holdfast.core import operator_commands as od
+from holdfast.core.records.plan import PlanStatus
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, ResourceSetSpec, ServiceSpec, VolumeSpec
 from tests.unit.core.test_plan_engine import build, changed, deployed, plan, task, with_pod
@@ -51,10 +51,10 @@ def test_a_change_of_others_does_not_run_it_again(change, deploy) -> None:  # ty
     world.start(change(spec))
     assert not world.errors
     world.settle(20)
-    assert world.status() is world.status("recovery") is Status.COMPLETE
+    assert world.status() is world.status("recovery") is PlanStatus.COMPLETE
     assert FORMAT not in world.names_launched()
     assert NODE in world.names_launched()
-    assert world.pod("db-0").deployed == world.core.ledger.target_id
+    assert world.pod("db-0").deployed_config_id == world.core.ledger.target_id
 
 
 @pytest.mark.parametrize(
@@ -97,7 +97,7 @@ def test_removed_from_the_definition_and_back_as_in_a_rollback() -> None:
     for definition in (without, spec, without, spec):
         world.start(definition)
         world.settle(16)
-        assert world.status() is world.status("recovery") is Status.COMPLETE
+        assert world.status() is world.status("recovery") is PlanStatus.COMPLETE
     assert set(world.names_launched()) == {NODE}
 
 
@@ -109,32 +109,32 @@ def test_removed_from_the_plan_and_back() -> None:
     for phases in ((alone,), (phase,)):
         world.start(replace(spec, deploy=replace(spec.deploy, phases=phases)))
         world.settle()
-        assert world.status() is Status.COMPLETE
+        assert world.status() is PlanStatus.COMPLETE
     assert not world.launched
 
 
 def test_a_plan_that_begins_anew_leaves_it_alone_unless_its_step_is_named() -> None:
     world = running(database(Goal.ONCE, count=2))
     for parts in ({}, {"phase": "db"}):
-        assert world.order(od.Verb.PLAN_RESTART, "deploy", **parts) == 200
+        assert world.order(od.CommandVerb.PLAN_RESTART, "deploy", **parts) == 200
         assert "format finished before and will not run again" in world.answer
         world.settle(24)
         assert world.names_launched() == [NODE, "db-1-node"]
-        assert world.status() is Status.COMPLETE
+        assert world.status() is PlanStatus.COMPLETE
         world.forget()
     named = {"phase": "db", "step": "db-1:[format]"}
-    assert world.order(od.Verb.PLAN_RESTART, "deploy", **named) == 200
+    assert world.order(od.CommandVerb.PLAN_RESTART, "deploy", **named) == 200
     world.settle(24)
     assert world.names_launched() == ["db-1-format"]
 
 
 def test_restart_keeps_its_work_and_replace_gives_it_up() -> None:
     world = running(database(count=1))
-    assert world.order(od.Verb.POD_RESTART, "db-0", force=True) == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-0", force=True) == 200
     world.settle()
     assert world.names_launched() == [NODE]
     world.forget()
-    assert world.order(od.Verb.POD_REPLACE, "db-0", force=True) == 200
+    assert world.order(od.CommandVerb.POD_REPLACE, "db-0", force=True) == 200
     world.settle(20)
     assert sorted(set(world.names_launched())) == [FORMAT, NODE], "the new volume is empty"
 
@@ -158,23 +158,23 @@ def test_a_replaced_instance_is_made_anew_in_the_steps_of_its_deployment(
     if marked_gone:
         world.end(NODE, TaskState.GONE_BY_OPERATOR)
     else:
-        assert world.order(od.Verb.POD_REPLACE, "db-0") == 200
+        assert world.order(od.CommandVerb.POD_REPLACE, "db-0") == 200
     assert list(world.steps("recovery")) == ["db-0:[format]", "db-0:[node]"]
     world.settle(20)
     assert world.names_launched() == [FORMAT, NODE]
-    assert world.status() is world.status("recovery") is Status.COMPLETE
-    assert world.task("db-0", "node").failures == 0
+    assert world.status() is world.status("recovery") is PlanStatus.COMPLETE
+    assert world.task("db-0", "node").failure_count == 0
 
 
 def test_what_replace_leaves_out_stays_so_when_others_change() -> None:
     spec = database()
     spec = replace(spec, plans=(plan("replace", "node"),))
     world = running(spec)
-    world.order(od.Verb.POD_REPLACE, "db-0", force=True)
+    world.order(od.CommandVerb.POD_REPLACE, "db-0", force=True)
     world.settle(20)
     world.start(changed(spec, "node", env={"VERSION": "2"}))
     world.settle()
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
     assert set(world.names_launched()) == {NODE}
 
 
@@ -192,16 +192,16 @@ def test_an_update_waits_for_one_that_is_at_work() -> None:
     world.settle()
     assert world.killed == [NODE]
     assert world.names_launched() == [FORMAT, NODE, NODE]
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
 
 
 def test_a_paused_one_that_ends_has_done_nothing() -> None:
     world = World(database())
     world.behaviour["format"] = ENDS
-    assert world.order(od.Verb.POD_PAUSE, "db-0", tasks=("format",)) == 200
+    assert world.order(od.CommandVerb.POD_PAUSE, "db-0", tasks=("format",)) == 200
     world.settle()
     assert NODE not in world.names_launched(), "nothing is formatted yet"
-    assert world.order(od.Verb.POD_RESUME, "db-0", tasks=("format",)) == 200
+    assert world.order(od.CommandVerb.POD_RESUME, "db-0", tasks=("format",)) == 200
     world.settle(30)
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
     assert world.environment(NODE)

@@ -4,8 +4,8 @@ from typing import Any
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.offers.releases import AGAIN_SECONDS
+from holdfast.core import operator_commands as od
+from holdfast.core.offers.release_guard import BLOCK_SECONDS
 from holdfast.core.records.encode import intent_path
 from holdfast.mesos.messages import TaskState
 from tests.commands import status_of
@@ -51,13 +51,13 @@ def test_an_order_stays_until_what_it_names_is_gone() -> None:
     other(od.DestroyVolume(name, id="c"))
     other.offer(offer(1, reserved=reserved))
     assert not operations(other.offer(offer(1, reserved=reserved), after=9))
-    effects = other.offer(offer(1, reserved=reserved), after=AGAIN_SECONDS)
+    effects = other.offer(offer(1, reserved=reserved), after=BLOCK_SECONDS)
     assert operations(effects) == ["UNRESERVE"]
     left = [resource for resource in reserved if resource["name"] != "cpus"]
     other.offer(offer(1, reserved=left), after=1)
-    assert other.core.ledger.intents
+    assert other.core.ledger.destroy_intents
     other.offer(offer(1, reserved=left), after=6)
-    assert not other.core.ledger.intents
+    assert not other.core.ledger.destroy_intents
     assert not names(other, "cpus")
 
 
@@ -71,7 +71,7 @@ def test_what_another_principal_reserved_is_left() -> None:
         reply = of(ef.Reply, other(od.DestroyVolume(name, id="c")))[0]
         assert status_of(reply) == 409
         assert "'somebody'" in reply.body["message"]
-    assert not other.core.ledger.intents
+    assert not other.core.ledger.destroy_intents
     assert not operations(other.offer(offer(1, reserved=foreign)))
 
 

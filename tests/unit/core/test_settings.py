@@ -3,14 +3,14 @@
 from dataclasses import replace
 
 from holdfast.core.effects import Suppress
-from holdfast.core.offers.revive import Demand
+from holdfast.core.offers.revive import OfferDemand
 from holdfast.core.outbox import Outbox
-from holdfast.core.placement.owner import SERVICE, ExecutorShare
+from holdfast.core.placement.owner import SERVICE_LABEL, ExecutorShare
 from holdfast.core.records.load import open_ledger
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.settings import CoreSettings
 from holdfast.core.tasks.status import CrashBackoff
-from holdfast.core.updates.update import update
+from holdfast.core.updates.update import try_update
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import EncryptionType, ServiceSpec, TransportEncryptionSpec
 from holdfast.service.task_env import Domains
@@ -21,7 +21,7 @@ from tests.unit.core.world import World
 
 def deployed(spec: ServiceSpec | None = None) -> World:
     world = World(spec or service(1))
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     return world
 
 
@@ -48,13 +48,13 @@ def test_another_share_of_executors_counts_from_the_next_launch_on() -> None:
 
 def test_the_pause_after_a_failure_is_the_one_asked_for() -> None:
     world = World(service(1))
-    world.conduct = CoreSettings(CrashBackoff(30.0, 2.0, 100.0, at_once=False))
+    world.core_settings = CoreSettings(CrashBackoff(30.0, 2.0, 100.0, at_once=False))
     world.start(world.core.ledger.service)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     for pause in (30.0, 60.0, 100.0):
         before = world.task("db-0", "node").id
         world.end("db-0-node", TaskState.FAILED)
-        assert world.task("db-0", "node").not_before == world.now + pause
+        assert world.task("db-0", "node").backoff_ends_at == world.now + pause
         until = world.now + pause
         while world.now < until - 1.0:
             world.round()
@@ -65,12 +65,12 @@ def test_the_pause_after_a_failure_is_the_one_asked_for() -> None:
 
 def test_offers_may_come_when_nothing_is_to_be_done() -> None:
     out = Outbox()
-    demand = Demand(out, suppresses=False)
+    demand = OfferDemand(out, suppresses=False)
     for now in (0.0, 60.0):
-        demand.update({}, False, now)
+        demand.revive_or_suppress({}, False, now)
     assert not demand.suppressed
     assert not out.take()
-    Demand(out).update({}, False, 0.0)
+    OfferDemand(out).revive_or_suppress({}, False, 0.0)
     assert out.take() == [Suppress()]
 
 
@@ -87,9 +87,9 @@ def test_the_region_changes_only_before_there_is_data() -> None:
     world.settle()
     world.start(replace(service(1), region="here"))
     assert not world.errors
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     elsewhere = replace(service(1), region="elsewhere")
-    (error,) = update(open_ledger(world.records(), elsewhere), elsewhere)
+    (error,) = try_update(open_ledger(world.records(), elsewhere), elsewhere)
     assert error.startswith("SERVICE_REGION: cannot change from 'here' to 'elsewhere'")
 
 
@@ -104,7 +104,7 @@ def test_in_the_role_of_a_group_what_others_have_is_left_alone() -> None:
     def add_volume(id_: str, of: str | None) -> None:
         labels = [{"key": "resource_id", "value": id_}]
         if of is not None:
-            labels.append({"key": SERVICE, "value": of})
+            labels.append({"key": SERVICE_LABEL, "value": of})
         top = {**mine["reservations"][-1], "labels": {"labels": labels}}
         disk = {**mine["disk"], "persistence": {"id": f"volume-{id_}", "principal": "p"}}
         reservations = [*mine["reservations"][:-1], top]
@@ -115,7 +115,7 @@ def test_in_the_role_of_a_group_what_others_have_is_left_alone() -> None:
     add_volume("ours", "db")
     world.end("db-0-node")
     world.settle()
-    assert world.status("recovery") is Status.COMPLETE
+    assert world.status("recovery") is PlanStatus.COMPLETE
     assert set(world.core.view(world.now).quarantined) == {"volume-ours"}
     assert {"theirs", "unlabelled", "ours"} <= {id_ for id_, _ in agent.reserved}
 
@@ -138,7 +138,7 @@ def test_the_domains_are_in_environments_and_certificates() -> None:
     )
     world.settings = replace(world.settings, domains=Domains("tasks.example", "vips.example"))
     world.start(world.core.ledger.service)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     launch = TaskLaunch.decode(world._find("db-0-node")[1].info["data"])
     assert launch.environment["FRAMEWORK_HOST"] == "db.tasks.example"
     assert launch.environment["FRAMEWORK_VIP_HOST"] == "db.vips.example"

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from holdfast.api.routes.health import health
-from holdfast.core.conditions.instances import REFUSED_SECONDS
+from holdfast.core.conditions.instances import ALL_OFFERS_SEEN_SECONDS
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.view import STALLED_SECONDS
 from holdfast.notify.alerts import Level
@@ -26,12 +26,12 @@ def test_one_that_no_agent_fits() -> None:
     assert health(world.core.view(world.now))[0] == 202
     subject = Subject("db", "db-0")
     assert subject not in alerts(framework(world)), "not all agents have made an offer yet"
-    world.round(after=REFUSED_SECONDS)
+    world.round(after=ALL_OFFERS_SEEN_SECONDS)
     assert health(world.core.view(world.now))[0] == 202
     failing = [each for each, level in alerts(framework(world)).items() if level >= Level.FAILURE]
     assert failing == [subject], "the next one has to wait for it"
     assert "no agent fits: rack:IS:r9" in reason(framework(world), subject)
-    world.round(after=STALLED_SECONDS - REFUSED_SECONDS)
+    world.round(after=STALLED_SECONDS - ALL_OFFERS_SEEN_SECONDS)
     code, body = health(world.core.view(world.now))
     assert (code, body["status"]) == (208, "delayed")
     assert body["message"].startswith("db-0 has not started for 2 min: ")

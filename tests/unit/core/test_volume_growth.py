@@ -3,7 +3,7 @@
 from dataclasses import replace
 from typing import Any
 
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.service.model import ServiceSpec, Strategy, VolumeSpec
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import World
@@ -18,7 +18,7 @@ def with_size(spec: ServiceSpec, size_mb: int, **changes: float) -> ServiceSpec:
 
 def deployed(agents: int = 3) -> World:
     world = World(service(count=2), agents=agents)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     return world
 
 
@@ -32,7 +32,7 @@ def test_each_volume_grows_before_its_instance_starts_again() -> None:
     before = sizes(world)
     world.start(with_size(service(count=2), 250, cpus=1.0))
     world.forget()
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert sizes(world) == dict.fromkeys(before, 250)
     assert world.names_launched() == ["db-0-node", "db-1-node"]
     assert world.operations() == ["RESERVE", "GROW_VOLUME", "RESERVE", "LAUNCH"] * 2
@@ -54,7 +54,7 @@ def test_an_instance_that_is_down_gets_its_larger_volume_first() -> None:
     world.end("db-1-node")
     world.start(with_size(service(count=2), 250))
     world.forget()
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert set(sizes(world).values()) == {250}
     assert world.names_launched()[0] == "db-1-node"
 
@@ -65,7 +65,7 @@ def test_where_mesos_does_not_make_it_larger_the_instance_starts_as_it_is() -> N
     for agent in world.agents.values():
         agent.drops = True
     world.start(with_size(service(count=2), 250))
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert sizes(world) == before
     assert any("volumes as they are" in text for text in world.decisions)
 

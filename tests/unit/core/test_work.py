@@ -3,10 +3,10 @@
 from holdfast.api.routes.work import work_in_progress
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.progress.item import size
-from holdfast.core.records.plan import Status
+from holdfast.core.progress.work_item import format_size
+from holdfast.core.records.plan import PlanStatus
 from holdfast_executor.contract.progress import Progress
 from tests.unit.core.backups.saved import restore_backup
 from tests.unit.core.backups.tasks import PLAN, VERIFY, deployed, service, started, succeed, task
@@ -32,7 +32,7 @@ def report(world, *progress):
 def running(plan=PLAN, count=1):
     world = deployed(service(count=count))
     assert work(world) == []
-    world.order(od.Verb.PLAN_START, plan)
+    world.order(od.CommandVerb.PLAN_START, plan)
     started(world, 0)
     world.settle(1)
     return world
@@ -88,7 +88,7 @@ def test_the_report_of_a_task_that_has_ended_is_not_shown_for_the_next():
     former = world.task("db-0", PLAN).id
     report(world, "save", MB, 0, None, 0.0)
     succeed(world, 0)
-    world.order(od.Verb.PLAN_START, PLAN)
+    world.order(od.CommandVerb.PLAN_START, PLAN)
     started(world, 0)
     world.step(ev.ProgressReported(former, Progress("save", 2 * MB, 0, None, 0.0)))
     assert work(world)[0]["done"] == 0
@@ -112,35 +112,35 @@ def test_a_deployment_has_a_time_left_only_while_it_keeps_its_pace():
     world = World(model(service(count=6)), agents=3)
     world.settle(1, after=10.0)
     assert texts(world) == ["deployment: 1 of 6 steps"]
-    world.until(lambda: world.steps()["db-2:[server]"] is Status.COMPLETE)
+    world.until(lambda: world.steps()["db-2:[server]"] is PlanStatus.COMPLETE)
     (shown,) = work(world)
     assert (shown["kind"], shown["total"], shown["unit"]) == ("deployment", 6, "steps")
-    assert shown["since"] == world.task("db-0", "server").launched
+    assert shown["since"] == world.task("db-0", "server").launched_at
     promised = world.now + shown["seconds_left"]
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert abs(world.now - promised) <= 1 / shown["rate"]
 
     world = World(model(service(count=6)), agents=3)
-    world.until(lambda: world.steps()["db-2:[server]"] is Status.COMPLETE)
+    world.until(lambda: world.steps()["db-2:[server]"] is PlanStatus.COMPLETE)
     world.ready = False
     world.behaviour["server"] = ()
     assert work(world.settle(3, after=60.0))[0]["seconds_left"] is None
-    world.order(od.Verb.PLAN_INTERRUPT, "deploy")
+    world.order(od.CommandVerb.PLAN_INTERRUPT, "deploy")
     assert texts(world)[0].endswith("of 6 steps, paused")
 
 
 def test_a_restart_is_no_recovery_and_a_pause_no_work():
     world = deployed(service())
-    world.order(od.Verb.POD_RESTART, "db-0")
+    world.order(od.CommandVerb.POD_RESTART, "db-0")
     assert texts(world) == ["restart: 0 of 1 steps"]
     world.settle(4).end("db-0-server")
     assert texts(world) == ["recovery: 0 of 1 steps"]
-    world.settle(4).order(od.Verb.POD_PAUSE, "db-0")
+    world.settle(4).order(od.CommandVerb.POD_PAUSE, "db-0")
     assert texts(world.settle(4)) == []
 
 
 def test_numbers_in_words():
-    assert [size(n) for n in (0, 999, 999_999, 99_960_000, 2e15)] == [
+    assert [format_size(n) for n in (0, 999, 999_999, 99_960_000, 2e15)] == [
         "0 bytes",
         "999 bytes",
         "1.0 MB",

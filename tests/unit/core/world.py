@@ -13,19 +13,19 @@ from typing import Any
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.core import Core
-from holdfast.core.effects import launched_tasks
+from holdfast.core.effects import launched_task_ids
 from holdfast.core.framework.config import framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.launch.inputs import LaunchSettings
-from holdfast.core.records.plan import Plan, Status
+from holdfast.core.records.plan import Plan, PlanStatus
 from holdfast.core.records.pods import NO_SOURCES, BackupSource, Pod
 from holdfast.core.records.reservations import Volume
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.core.records.task_records import Task
-from holdfast.core.records.unrecorded import NOWHERE
-from holdfast.core.settings import USUAL
+from holdfast.core.records.unrecorded import MADE_UP_AGENT_ID
+from holdfast.core.settings import DEFAULT_CORE_SETTINGS
 from holdfast.mesos.messages import MasterInfo, Offer, TaskState, TaskStatus, Unavailability
 from holdfast.mesos.status_signs import signs_in
 from holdfast.service.hosted import split_path
@@ -234,7 +234,7 @@ class Process:
     @property
     def errors(self) -> list[str]:
         """Why the definition of a start was refused."""
-        starts = self.core.ledger.starts.values()
+        starts = self.core.ledger.scheduler_starts.values()
         return [text for start in starts for text in start.refused]
 
     def step(self, *events: ev.Event, after: float = 0.0) -> list[ef.Effect]:
@@ -282,7 +282,7 @@ class World(Process):
         self.container_ips: dict[str, str] = {}
         self.torn_down = 0
         self.replied: dict[str, ef.Reply] = {}
-        self.settings, self.conduct = SETTINGS, USUAL
+        self.settings, self.core_settings = SETTINGS, DEFAULT_CORE_SETTINGS
         self.executors = Reports()
         """What executors report of volumes and checks."""
         self._offer_numbers = itertools.count()
@@ -307,12 +307,12 @@ class World(Process):
         self.scheduler = scheduler_of(
             *(spec, self.store, self.now),
             settings=self.settings,
-            conduct=self.conduct,
+            core_settings=self.core_settings,
             uninstall=uninstall,
             sources=self._sources,
             handover=self.handover,
         )
-        if self.scheduler.ended:
+        if self.scheduler.has_ended:
             return
         self.executors.all_soon(self.now)
         self.step(*known, ev.Subscribed("framework", MASTER))
@@ -342,10 +342,12 @@ class World(Process):
                     self.replied[effect.id] = effect
                 case ef.Reconcile(tasks):
                     self._answer([task_id for task_id, _ in tasks])
-                    self._call_the_roll(id_ for id_, agent_id in tasks if agent_id == NOWHERE)
+                    self._call_the_roll(
+                        id_ for id_, agent_id in tasks if agent_id == MADE_UP_AGENT_ID
+                    )
         return effects
 
-    def order(self, verb: od.Verb, target: str, **parts: Any) -> int:
+    def order(self, verb: od.CommandVerb, target: str, **parts: Any) -> int:
         """The HTTP status of an operator's command."""
         effects = self.step(command_for(verb, target, id="c", **parts))
         (reply,) = [e for e in effects if isinstance(e, ef.Reply)]
@@ -425,7 +427,7 @@ class World(Process):
         agent = self.agents[accept.offer_ids[0].split("/")[1]]
         self.calls.append(accept)
         if agent.deaf:
-            agent.unheard += launched_tasks(accept)
+            agent.unheard += launched_task_ids(accept)
             return
         for operation in accept.operations:
             agent.apply(dict(operation))
@@ -460,7 +462,9 @@ class World(Process):
     def _call_the_roll(self, task_ids: Iterable[str]) -> None:
         """Mesos knows no such task, and has told of all others by now."""
         for id_ in task_ids:
-            unknown = TaskStatus(id_, TaskState.UNKNOWN, agent_id=NOWHERE, source="SOURCE_MASTER")
+            unknown = TaskStatus(
+                id_, TaskState.UNKNOWN, agent_id=MADE_UP_AGENT_ID, source="SOURCE_MASTER"
+            )
             self.step(ev.StatusReceived(unknown))
 
     def _reconcile(self, agent: Agent) -> None:
@@ -512,10 +516,10 @@ class World(Process):
     def plan(self, name: str = "deploy") -> Plan:
         return next(p for p in self.core.view(self.now).plans if p.name == name)
 
-    def status(self, name: str = "deploy") -> Status:
+    def status(self, name: str = "deploy") -> PlanStatus:
         return self.plan(name).status
 
-    def steps(self, name: str = "deploy") -> dict[str, Status]:
+    def steps(self, name: str = "deploy") -> dict[str, PlanStatus]:
         return {step.name: step.status for step in self.plan(name).steps()}
 
     def plans(self) -> set[str]:

@@ -2,11 +2,11 @@
 
 import pytest
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.framework.config import framework_of
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.daemon.refused_inputs import RefusedInputs, readable_variables, stored_definition
 from holdfast.daemon.settings import BadSettings, read_settings
 from holdfast.daemon.start_runtimes import require_runtimes_of
@@ -67,7 +67,7 @@ def test_the_condition_has_the_reason_without_a_login():
     refused = RefusedInputs()
     refused.add("svc.yml is invalid:\n  uris: http://ann:hunter2@files/a")
     (found,) = of_scheduler((), True, Vitals(now=0.0, refused_inputs=refused.failing()))
-    assert found.code is Code.DEFINITION_REFUSED
+    assert found.code is ConditionCode.DEFINITION_REFUSED
     assert ("svc.yml is invalid: uris" in found.text, "hunter2" in found.text) == (True, False)
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from holdfast.core.placement.owner import ExecutorShare
-from holdfast.core.settings import USUAL, CoreSettings
+from holdfast.core.settings import DEFAULT_CORE_SETTINGS, CoreSettings
 from holdfast.core.tasks.status import CrashBackoff
 from holdfast.daemon.settings import (
     IGNORED,
@@ -69,7 +69,9 @@ def test_all_together() -> None:
         domains=Domains("tasks.example", "vips.example"),
         group_role="dev__db",
         space="/dev",
-        conduct=CoreSettings(CrashBackoff(60.0, 1.15, 300.0, at_once=False), 60.0, suppress=False),
+        core_settings=CoreSettings(
+            CrashBackoff(60.0, 1.15, 300.0, at_once=False), 60.0, suppress=False
+        ),
         pause_command="sleep 1",
         package=Package("db", "1.2", 1700000000000),
         statsd=StatsdTarget("127.0.0.1", 8125, 10.0),
@@ -158,9 +160,9 @@ def test_without_region_awareness_no_region() -> None:
 
 
 def test_a_backoff_counts_only_when_enabled() -> None:
-    assert read_settings({"FRAMEWORK_INITIAL_BACKOFF": "7"}).conduct == USUAL
+    assert read_settings({"FRAMEWORK_INITIAL_BACKOFF": "7"}).core_settings == DEFAULT_CORE_SETTINGS
     asked = read_settings({"FRAMEWORK_INITIAL_BACKOFF": "7", "ENABLE_BACKOFF": "TRUE"})
-    assert asked.conduct.backoff.first == 7
+    assert asked.core_settings.backoff.first == 7
 
 
 def test_the_space_of_a_service() -> None:

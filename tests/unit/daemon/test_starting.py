@@ -7,7 +7,7 @@ from structlog.testing import capture_logs
 
 from holdfast import __version__
 from holdfast.core import events as ev
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.core.records.uninstall import UNINSTALLING_PATH
 from holdfast.daemon.starting import StandbyLines, announced, check_uninstall, hear
 from holdfast.engine.exit import EXIT_BAD_INPUT, EXIT_UNINSTALLING, Fatal

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from structlog.testing import capture_logs
 
-from holdfast.core.instances.replace import RESTARTED
+from holdfast.core.instances.replace import RESTARTED_BY_OPERATOR
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
 from holdfast.discovery import announcer
@@ -26,7 +26,9 @@ class World:
     def __init__(self, command: str) -> None:
         endpoint = EndpointSpec("web", pod="etcd", port="client", on_change=command)
         self.view: View = replace(
-            well(), service=replace(SERVICE, endpoints=(endpoint,)), policy=allowing(command)
+            well(),
+            service=replace(SERVICE, endpoints=(endpoint,)),
+            admission_policy=allowing(command),
         )
         self.announcer = Announcer(lambda: {"db": self.view}, NO_LEADERS)
 
@@ -59,7 +61,7 @@ def test_each_new_list_is_told_once(told: Path, worlds: list[World]) -> None:
     worlds.append(world := World(f'echo "$FRAMEWORK_NAME $ENDPOINT $ADDRESSES" >> {told}'))
     first = "db web 10.0.0.1:2379,10.0.0.2:2379\n"
     world.until(lambda: told.read_text() == first)
-    world.now(etcd_0=pod(0, task(stopping=RESTARTED)), etcd_1=pod(1))
+    world.now(etcd_0=pod(0, task(stop_cause=RESTARTED_BY_OPERATOR)), etcd_1=pod(1))
     second = f"{first}db web 10.0.0.2:2379\n"
     world.until(lambda: told.read_text() == second)
     world.now(etcd_0=pod(0), etcd_1=pod(1))
@@ -83,7 +85,9 @@ def test_a_command_waits_for_its_permission(told: Path, worlds: list[World]) -> 
     waiting = replace(allowed, name="other", on_change=f"echo waiting >> {told}")
     world.view = replace(world.view, service=replace(SERVICE, endpoints=(waiting, allowed)))
     world.until(lambda: told.read_text() == "allowed\n")
-    world.view = replace(world.view, policy=allowing(allowed.on_change, waiting.on_change))
+    world.view = replace(
+        world.view, admission_policy=allowing(allowed.on_change, waiting.on_change)
+    )
     world.until(lambda: told.read_text() == "allowed\nwaiting\n")
 
 
@@ -95,7 +99,7 @@ def test_nothing_is_told_before_the_leader_is_known(told: Path, worlds: list[Wor
     world.view = replace(
         world.view,
         service=replace(SERVICE, endpoints=(follows, other)),
-        policy=allowing(endpoint.on_change, other.on_change),
+        admission_policy=allowing(endpoint.on_change, other.on_change),
     )
     world.until(lambda: told.read_text() == "other\n")
 
@@ -124,7 +128,7 @@ def test_instances_are_listed_only_after_a_change(
     with capture_logs() as logs:
         world.until(lambda: bool(logs))
     for at in range(3):
-        world.view = replace(world.view, at=float(at))
+        world.view = replace(world.view, taken_at=float(at))
         world.announcer.look()
     assert len(listed) == 1
     world.now(etcd_0=pod(0))

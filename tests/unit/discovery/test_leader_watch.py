@@ -14,7 +14,7 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 
 from holdfast.core.events import RoleAnswered
-from holdfast.core.records.changes import Changes
+from holdfast.core.records.changes import InstanceChanges
 from holdfast.core.roles.leaders import EndpointLeaders
 from holdfast.core.view import View
 from holdfast.discovery import leader_watch
@@ -42,7 +42,7 @@ def view(check: RoleCheck) -> View:
         well(),
         service=service,
         pods={each.name: each for each in here},
-        policy=allowing(check.command),
+        admission_policy=allowing(check.command),
     )
 
 
@@ -79,17 +79,22 @@ def watches() -> Iterator[list[LeaderWatch]]:
 
 def watching(watches: list[LeaderWatch], views: Mapping[str, View]) -> LeaderWatch:
     """The answers are decided on at once, as the engine would do."""
-    nothing = {"uninstalling": None, "deployed": None, "switchovers": (), "changes": Changes()}
+    nothing = {
+        "uninstalling": None,
+        "deployed_config_id": None,
+        "switchovers": (),
+        "changes": InstanceChanges(),
+    }
     ledger = SimpleNamespace(service=views[NAME].service, pods=views[NAME].pods, **nothing)
     leaders, lock = EndpointLeaders(ledger, {}), threading.Lock()
     list(leaders.step(time.monotonic()))
 
     def post(event: RoleAnswered) -> None:
         with lock:
-            leaders.heard(event.endpoint, event.answer, time.monotonic())
+            leaders.on_answer(event.endpoint, event.answer, time.monotonic())
             list(leaders.step(time.monotonic()))
 
-    watches.append(LeaderWatch(lambda: {NAME: replace(views[NAME], roles=leaders.status)}))
+    watches.append(LeaderWatch(lambda: {NAME: replace(views[NAME], endpoint_roles=leaders.status)}))
     watches[-1].answers_to(post)
     return watches[-1]
 
@@ -146,7 +151,7 @@ def test_claims_may_overlap_in_a_change_of_leader(watches, tmp_path):
     assert until_known(watch) == "etcd-0"
     (tmp_path / "etcd-1").touch()
     deadline = time.monotonic() + 20
-    while not watch._views()[NAME].roles["primary"].withheld:
+    while not watch._views()[NAME].endpoint_roles["primary"].withheld:
         assert time.monotonic() < deadline
         watch.look()
         time.sleep(0.02)
@@ -169,7 +174,7 @@ def test_an_instance_is_asked_again_after_its_answer_was_lost(watches):
 
 
 def test_a_command_that_waits_is_not_run(watches: list[LeaderWatch], tmp_path: Path) -> None:
-    waiting = replace(view(RoleCheck(command=f"touch {tmp_path}/ran")), policy=allowing())
+    waiting = replace(view(RoleCheck(command=f"touch {tmp_path}/ran")), admission_policy=allowing())
     watch = watching(watches, {NAME: waiting})
     watch.look()
     api = client_of(Source(waiting), leaders=watch)

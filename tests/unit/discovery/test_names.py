@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from holdfast.core.instances.replace import RESTARTED
+from holdfast.core.instances.replace import RESTARTED_BY_OPERATOR
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
 from holdfast.discovery.leader_watch import NO_LEADERS
@@ -31,7 +31,7 @@ def test_the_names_that_dcos_commons_promises() -> None:
 
 
 def test_a_name_is_gone_before_its_task_is_stopped_on_purpose() -> None:
-    stopping = task(stopping=RESTARTED)
+    stopping = task(stop_cause=RESTARTED_BY_OPERATOR)
     killed = replace(stopping, state=TaskState.KILLED, ready=False)
     for each in (stopping, killed):
         told = names(etcd_0=pod(0, each), etcd_1=pod(1))
@@ -79,6 +79,6 @@ def test_virtual_addresses_whose_port_is_the_same() -> None:
 
 def test_the_leading_scheduler_has_a_name() -> None:
     """Its standbys answer nobody, so load balancers must find it after a takeover."""
-    here = replace(well().settings, api_host="10.0.0.5")
-    told = names(replace(well(), settings=here))
+    here = replace(well().launch_settings, api_host="10.0.0.5")
+    told = names(replace(well(), launch_settings=here))
     assert told.addresses[f"api.{DOMAIN}"] == ["10.0.0.5"]

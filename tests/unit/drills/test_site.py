@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from holdfast.core.conditions.vitals import Failing, Vitals
+from holdfast.core.conditions.vitals import BackgroundFailure, Vitals
 from holdfast.drills.playground import FAULTS, Playground
 from holdfast.drills.site import SiteWatch
 from holdfast.notify.routes import Route, Routes, Target
@@ -19,14 +19,16 @@ def with_drills():
 def test_only_changes_are_told_and_only_with_drills():
     standbys, failing, view = [], {}, with_drills()
     routes = Routes((Route("chat", Target.WEBHOOK, ""),), 120)
-    watch = SiteWatch(routes, None, lambda: bool(standbys), lambda: Vitals(NOW, routes=failing))
+    watch = SiteWatch(
+        routes, None, lambda: bool(standbys), lambda: Vitals(NOW, failing_routes=failing)
+    )
     assert watch.changes(framework(all_well())) == []
     (first,) = watch.changes(view)
     assert (first.site.told, first.site.after) == (set(view.services), 120)
     assert (first.site.playground, first.site.has_successor) == (None, False)
     assert watch.changes(view) == []
     standbys.append("b:8080")
-    failing["chat"] = Failing(NOW - 600, "no answer")
+    failing["chat"] = BackgroundFailure(NOW - 600, "no answer")
     (second,) = watch.changes(view)
     assert second.site.has_successor
     assert [each.partition(":")[0] for each in second.site.troubles] == ["notifications-fail"]

@@ -23,7 +23,7 @@ class Interrupted:
 sys.stderr = Interrupted()
 logs.log_to_stderr()
 ending = Ending()
-ending.on_signals()
+ending.install_signal_handlers()
 log.info("busy")
 ending.stop.wait()
 """

@@ -3,7 +3,7 @@
 import threading
 
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.engine.inbox import MAX_WEIGHT_PER_STEP, Inbox
 from holdfast_executor.contract.report import Report
 from tests.unit.mesos.recorder import until

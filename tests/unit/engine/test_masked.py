@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 
 from holdfast.core import events as ev
-from holdfast.core.tasks.cause import cause
+from holdfast.core.tasks.cause import describe_status
 from holdfast.engine import masked
 from holdfast.engine.loop import Engine
 from holdfast.mesos.messages import TaskState, TaskStatus
@@ -44,7 +44,7 @@ def test_the_core_gets_no_secret_of_a_task_that_a_former_scheduler_launched(tmp_
         core, MemoryStore(), MadeUpMaster(), lambda: "order", lambda _: None, delivery=delivery
     )
     engine.view = SimpleNamespace(
-        services={"db": SimpleNamespace(configs={"1": SERVICE})}, definitions=object()
+        services={"db": SimpleNamespace(configs={"1": SERVICE})}, definitions_token=object()
     )
     said = "wrong: MARK-value"
     engine.cycle([ev.StatusReceived(failed(said)), ev.DisruptionAnswered("q", "db", False, said)])
@@ -53,7 +53,7 @@ def test_the_core_gets_no_secret_of_a_task_that_a_former_scheduler_launched(tmp_
 
 
 def test_a_cause_has_no_login_and_no_variable_that_looks_like_a_secret():
-    told = cause(failed("MARK-plain for pg://app:other@db"), SERVICE.pods[0])
+    told = describe_status(failed("MARK-plain for pg://app:other@db"), SERVICE.pods[0])
     assert told == "(not shown) for pg://(not shown)@db"
 
 
@@ -67,7 +67,7 @@ def test_the_variables_of_each_version_of_a_service_are_known(monkeypatch):
     monkeypatch.setattr(masked, "rendered", SecretVariables())
     secrets = masked.DefinitionSecrets()
     for value in ("former", "latest"):
-        secrets.note(SimpleNamespace(hosted={"db": Hosted("db", "", {"TOKEN": value}, {})}))
+        secrets.update(SimpleNamespace(hosted={"db": Hosted("db", "", {"TOKEN": value}, {})}))
     assert sorted(masked.rendered.spans("former latest")) == [(0, 6), (7, 13)]
 
 
@@ -75,5 +75,5 @@ def test_the_variables_of_an_update_of_a_single_service_are_known(monkeypatch):
     monkeypatch.setattr(masked, "rendered", SecretVariables())
     revision = SimpleNamespace(recipe=pack(Recipe(SERVICE, "name: db", {"TOKEN": "latest"})))
     services = {"db": SimpleNamespace(revisions=(revision,))}
-    masked.DefinitionSecrets().note(SimpleNamespace(hosted={}, services=services))
+    masked.DefinitionSecrets().update(SimpleNamespace(hosted={}, services=services))
     assert list(masked.rendered.spans("latest")) == [(0, 6)]

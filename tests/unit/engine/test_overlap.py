@@ -7,10 +7,15 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.errors import Outcome
-from holdfast.core.framework.overlap import MOST_LAGGING, doubted_by, may_lag, without_question
-from holdfast.core.tasks.echo import PREFIX
+from holdfast.core import operator_commands as od
+from holdfast.core.errors import CommandOutcome
+from holdfast.core.framework.overlap import (
+    MAX_BACKGROUND_STEPS,
+    doubted_task_ids_of,
+    may_finish_in_background,
+    without_doubted_tasks,
+)
+from holdfast.core.tasks.echo import ECHO_TASK_PREFIX
 from holdfast.engine.background import DaemonThread
 from holdfast.engine.loop import MAX_STEPS_AHEAD, Engine, Threads
 from holdfast.engine.sender import SLOW_SECONDS
@@ -44,7 +49,9 @@ class Rig(MadeUpMaster):
         self.told.append([type(event).__name__ for event in events])
         name = str(len(self.told))
         self.did.append(f"decide {name}")
-        replies = [ef.Reply(e.id, Outcome.DONE, {}) for e in events if isinstance(e, od.Command)]
+        replies = [
+            ef.Reply(e.id, CommandOutcome.DONE, {}) for e in events if isinstance(e, od.Command)
+        ]
         more, self.more = self.more, []
         return [ef.Write(name, {}), *more, ef.Kill(name, None), ef.Log(name), *replies]
 
@@ -101,10 +108,10 @@ def test_some_events_are_taken_only_after_the_failures_of_the_steps_before(event
 def test_a_failure_is_told_with_all_later_ones_and_that_step_does_not_lag():
     rig = Rig()
     rig.result = unknown("no answer")
-    for _ in range(MOST_LAGGING + 1):
+    for _ in range(MAX_BACKGROUND_STEPS + 1):
         rig.engine.cycle([ev.Tick()])
-    assert rig.told[-1] == ["CallFailed"] * MOST_LAGGING + ["Tick"]
-    assert rig.did[-1] == f"send {MOST_LAGGING + 1}"
+    assert rig.told[-1] == ["CallFailed"] * MAX_BACKGROUND_STEPS + ["Tick"]
+    assert rig.did[-1] == f"send {MAX_BACKGROUND_STEPS + 1}"
 
 
 def test_a_step_that_must_not_lag_is_stored_after_the_calls_before():
@@ -118,7 +125,7 @@ def test_a_step_that_must_not_lag_is_stored_after_the_calls_before():
 def test_only_a_step_with_other_calls_waits_until_the_master_has_the_question_for_an_echo():
     rig = Rig()
     rig.may_lag = False
-    question = ef.Reconcile(((f"{PREFIX}1", "nowhere"),))
+    question = ef.Reconcile(((f"{ECHO_TASK_PREFIX}1", "nowhere"),))
     steps = iter([[question], [ef.Write("2", {})], [ef.Kill("3", None)]])
     rig.step = lambda events, now: next(steps)
     for _ in range(3):
@@ -138,7 +145,7 @@ def test_a_step_without_effects_leaves_nothing_to_hurry_for():
     rig.step = lambda events, now: []
     rig.engine.cycle([ev.Tick()])
     assert rig.engine._unstored is None
-    assert rig.engine.behind_since() is None
+    assert rig.engine.lagging_since() is None
 
 
 def test_calls_without_an_answer_are_a_backlog():
@@ -148,7 +155,7 @@ def test_calls_without_an_answer_are_a_backlog():
     rig.now = SLOW_SECONDS
     rig.engine.cycle([ev.Tick()])
     assert rig.told == [["Tick"], ["Backlog", "Tick"]]
-    assert rig.engine.behind_since() == 0
+    assert rig.engine.lagging_since() == 0
 
 
 def test_so_are_answers_that_came_late_between_two_steps():
@@ -230,7 +237,10 @@ def test_while_the_master_does_not_answer_commands_are_answered_and_other_work_w
         running = thread.submit(rig.run)
         try:
             for _ in range(5):
-                assert rig.engine.command(od.RefreshState("")).result(20).outcome is Outcome.DONE
+                assert (
+                    rig.engine.command(od.RefreshState("")).result(20).outcome
+                    is CommandOutcome.DONE
+                )
             assert len(rig.told) <= MAX_STEPS_AHEAD + 5
             assert "send 2" not in rig.did
         finally:
@@ -266,8 +276,8 @@ def test_an_engine_that_is_stopped_stores_and_sends_all_that_it_has_decided():
     ],
 )
 def test_only_plain_steps_lag(effect):
-    assert may_lag([LAUNCH], withdrawing=False)
-    assert not may_lag([LAUNCH, effect], withdrawing=False)
+    assert may_finish_in_background([LAUNCH], has_pending_failed_calls=False)
+    assert not may_finish_in_background([LAUNCH, effect], has_pending_failed_calls=False)
 
 
 def test_a_step_that_takes_an_offer_back_does_not_lag():
@@ -277,24 +287,24 @@ def test_a_step_that_takes_an_offer_back_does_not_lag():
     assert world.scheduler.may_lag
     decline = ef.Decline(("offer",), 1.0)
     world.scheduler._outbox.add_call(decline, "db")
-    for number in range(MOST_LAGGING - 1):  # the failure is told as late as can be
+    for number in range(MAX_BACKGROUND_STEPS - 1):  # the failure is told as late as can be
         world.step()
         world.scheduler._outbox.add_call(ef.Kill(str(number), None), "db")
     world.step()
     effects = world.step(ev.CallFailed(decline, "no answer", sent=True))
     assert decline in effects
-    assert world.core.withdrawing
+    assert world.core.has_pending_failed_calls
     assert not world.scheduler.may_lag
 
 
 def test_no_question_for_a_doubted_launch_goes_before_its_offer_is_taken_back():
     launch = {"type": "LAUNCH", "launch": {"task_infos": [{"task_id": {"value": "new"}}]}}
-    doubted = doubted_by([ef.Accept(("offer",), (launch,), 1.0)])
+    doubted = doubted_task_ids_of([ef.Accept(("offer",), (launch,), 1.0)])
     others = [ef.Reconcile(()), ef.Kill("old", None)]
     both = ef.Reconcile((("new", None), ("old", None)))
     calls = [*others, both, ef.Reconcile((("new", None),)), ef.Kill("new", None)]
-    assert [without_question(call, ()) for call in calls] == calls
-    left = [without_question(call, doubted) for call in calls]
+    assert [without_doubted_tasks(call, ()) for call in calls] == calls
+    left = [without_doubted_tasks(call, doubted) for call in calls]
     assert left == [*others, ef.Reconcile((("old", None),)), None, None]
 
 

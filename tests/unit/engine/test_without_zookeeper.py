@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from holdfast.engine.exit import end_without_zookeeper
+from holdfast.engine.exit import exit_when_zookeeper_is_lost
 
 
 @pytest.mark.parametrize("stops", [False, True])
@@ -15,6 +15,6 @@ def test_the_store_is_closed_also_while_the_scheduler_stops(stops):
     ending = Mock(stop=threading.Event())
     if stops:
         ending.stop.set()
-    end_without_zookeeper(store, 0.01, ending)
+    exit_when_zookeeper_is_lost(store, 0.01, ending)
     store.close.assert_called_once_with()
     assert ending.called is not stops

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, fields, replace
 
 import pytest
 
-from holdfast.core.launch.executor_release import required_by
+from holdfast.core.launch.executor_release import features_required_by
 from holdfast.programs import executor_sources, pack
 from holdfast.service.changes import executor_changed, pod_changed, refusals
 from holdfast.service.model import (
@@ -132,7 +132,7 @@ def test_without_a_setting_a_launch_is_as_earlier_executors_know_it():
 
 def test_a_setting_is_a_feature_that_a_running_executor_may_lack():
     pod = pod_with(guard="on")
-    assert required_by(pod, pod.tasks[0]) == {"volume.guard"}
+    assert features_required_by(pod, pod.tasks[0]) == {"volume.guard"}
 
 
 def test_a_step_gets_the_setting_and_can_fail_the_task_with_a_cause(agent, later_executor):

@@ -5,16 +5,16 @@ from dataclasses import replace
 import pytest
 from immutables import Map
 
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.work import Mode
 from holdfast.agent.ceph.rules.state import PoolState
-from holdfast.core.backups.choice import first_sources, maker_of
-from holdfast.core.backups.guardrails import forbidden_copy, require_class
+from holdfast.core.backups.choice import choose_for_new_service, source_service_of
+from holdfast.core.backups.guardrails import forbidden_copy, require_data_class
 from holdfast.core.errors import CannotRestore
-from holdfast.core.framework.guardrails import not_admitted
+from holdfast.core.framework.guardrails import why_policy_forbids
 from holdfast.core.records.load import open_ledger
-from holdfast.core.records.replicated import Replicas, StorageSeen
-from holdfast.core.replicated.guardrails import of_pool
+from holdfast.core.records.replicated import ObservedStorage, Replicas
+from holdfast.core.replicated.guardrails import pool_breaches
 from holdfast.service.admission.policy import Policy
 from holdfast.service.policy.guardrails import Guardrails
 from holdfast.service.policy.model import NO_POLICY
@@ -43,9 +43,9 @@ def test_a_public_service_gets_no_backup_of_a_stricter_class(rules, tags, runnin
     arguments = Guardrails(rules, "copy", "public"), "shop", [backup_of("a", tags=tags)]
     if refused:
         with pytest.raises(CannotRestore, match="guardrail data-class"):
-            require_class(*arguments, {"shop": running})
+            require_data_class(*arguments, {"shop": running})
     else:
-        assert require_class(*arguments, {"shop": running}) is None
+        assert require_data_class(*arguments, {"shop": running}) is None
 
 
 @pytest.mark.parametrize("maker", ["team/db", "/team/db", "team/db/", "team__db", "/team__db"])
@@ -55,29 +55,29 @@ def test_a_backup_keeps_its_class_however_its_service_is_spelled(maker, is_liste
     running = {} if is_listed else {"team/db": "personal"}
     copy = service({"count": 1}, backup={"new-identity": "rename"}, data_class="public")
     with pytest.raises(CannotRestore, match="has the class personal"):
-        first_sources(copy, f"{maker}/01", "", listed(saved("01")), 3.0, rules, running)
+        choose_for_new_service(copy, f"{maker}/01", "", listed(saved("01")), 3.0, rules, running)
 
 
 @pytest.mark.parametrize("maker", ["/", "..", "team//db", "team/db\0", "team/db "])
 def test_no_backup_is_looked_for_under_a_malformed_name(maker):
     with pytest.raises(CannotRestore, match="is not the name of a service"):
-        maker_of(service(), f"{maker}/01")
+        source_service_of(service(), f"{maker}/01")
 
 
 def test_a_later_default_class_leaves_a_service_its_own_backups_without_a_class():
     rules = policy(EU, **{"default-class": "personal"})
     own = service({"count": 1}, backup={"new-identity": "rename"}, data_class="public")
-    assert first_sources(own, "01", "", listed(saved("01")), 3.0, rules).sources
+    assert choose_for_new_service(own, "01", "", listed(saved("01")), 3.0, rules).sources
     rails = Guardrails(rules, "/shop", "public")
-    assert require_class(rails, "shop", [backup_of("a")], {}) is None
+    assert require_data_class(rails, "shop", [backup_of("a")], {}) is None
     with pytest.raises(CannotRestore, match="has the class personal"):
-        require_class(rails, "shop", [backup_of("a", tags=("class=personal",))], {})
+        require_data_class(rails, "shop", [backup_of("a", tags=("class=personal",))], {})
 
 
 def test_a_scheduler_without_a_policy_restores_no_backup_that_has_a_class():
     backups = [backup_of("a", tags=("class=personal",))]
     with pytest.raises(CannotRestore, match="which the policy lacks"):
-        require_class(Guardrails(NO_POLICY, "shop"), "shop", backups, {})
+        require_data_class(Guardrails(NO_POLICY, "shop"), "shop", backups, {})
 
 
 def test_the_agent_tests_no_backup_of_a_stricter_class():
@@ -88,7 +88,7 @@ def test_the_agent_tests_no_backup_of_a_stricter_class():
     weak, own = (Guardrails(policy(EU), "shop", name).readable for name in ("public", "personal"))
     with pytest.raises(Failed, match="has the class personal") as failed:
         db.do(Mode.VERIFY, readable=weak)
-    assert failed.value.trouble is Trouble.UNDECIDED
+    assert failed.value.trouble is FailureCode.UNDECIDED
     assert "is good" in db.do(Mode.VERIFY, readable=own)
 
 
@@ -106,7 +106,7 @@ def test_a_clone_has_no_weaker_class_than_its_source_has_or_may_have(source, cop
     others = {"shop": open_ledger({}, service(data_class=source))} if source else {}
     volume = {"volume": REPLICATED | {"clone": {"service": "shop"}}}
     spec = service(volume, data_class=copy, name="copy")
-    why = not_admitted(spec, others, Policy(site=policy(EU)))
+    why = why_policy_forbids(spec, others, Policy(site=policy(EU)))
     assert ("has the class personal" in (why or "")) is refused
     assert (why is not None) is refused
 
@@ -123,17 +123,17 @@ def test_a_clone_has_no_weaker_class_than_its_source_has_or_may_have(source, cop
 def test_a_pool_must_keep_enough_copies_in_enough_zones(copies, domain, zones, broken):
     pool = PoolState("id", "pool", "user", (), copies, 2, domain, zones=dict.fromkeys(zones, 1.0))
     rails = Guardrails(policy({"min-copies": 3, "min-zones": 2}), "shop", "personal")
-    known = Replicas(storages=Map({"fast": StorageSeen(pool)}))
-    assert [each.rule for each in of_pool(rails, known, "fast")] == broken
+    known = Replicas(storages=Map({"fast": ObservedStorage(pool)}))
+    assert [each.rule for each in pool_breaches(rails, known, "fast")] == broken
 
 
 def test_a_backup_from_before_the_class_starts_no_service_of_a_weaker_one():
     old, new = saved("01", at=1.0), saved("02", at=2.0)
     new = replace(new, stored=new.stored._replace(tags=(*new.stored.tags, "class=personal")))
     copy = service({"count": 1}, backup={"new-identity": "rename"}, data_class="public")
-    assert first_sources(copy, "db/01", "", listed(old), 3.0, policy(EU)).sources
+    assert choose_for_new_service(copy, "db/01", "", listed(old), 3.0, policy(EU)).sources
     with pytest.raises(CannotRestore, match="has the class personal"):
-        first_sources(copy, "db/01", "", listed(old, new), 3.0, policy(EU))
+        choose_for_new_service(copy, "db/01", "", listed(old, new), 3.0, policy(EU))
 
 
 def test_the_keys_of_a_service_are_judged_by_its_own_class():

@@ -1,6 +1,6 @@
 """Finds every way to read a service's data or to give an instance a place, and checks its judge.
 
-`Guardrails.reads` judges reads, and `forbidden_location` judges places. A new function, command,
+`Guardrails.reads` judges reads, and `location_breach` judges places. A new function, command,
 route or key that these tests find must pass its judge, or get a row that says why it needs none.
 """
 
@@ -10,7 +10,7 @@ from dataclasses import fields, is_dataclass
 
 import pytest
 
-from holdfast.core import orders
+from holdfast.core import operator_commands
 from holdfast.inputs.keys import Keys
 from holdfast.service import vocabulary
 from tests.source_index import Function, functions, reaches, where
@@ -21,7 +21,7 @@ def judges_read(function: Function) -> bool:
 
 
 def judges_place(function: Function) -> bool:
-    return function.name == "core.placement.guardrails:forbidden_location"
+    return function.name == "core.placement.guardrails:location_breach"
 
 
 def read(judge):
@@ -32,13 +32,13 @@ def place(judge):
     return judge, judges_place
 
 
-NEW_PLACE = place("core.placement.evaluate:place")
+NEW_PLACE = place("core.placement.evaluate:place_new_instance")
 START = place("core.offers.start_checks:refuse_forbidden_start")
 MOVE = place("core.moves.target:why_target_unusable")
-ADOPTION = place("core.adoption.orders:start")
+ADOPTION = place("core.adoption.commands:start")
 RETURN = place("core.volumes.from_agent:_former")
-RESTORE = read("core.backups.restore_order:chosen")
-FROM_BACKUP = read("core.backups.choice:first_sources")
+RESTORE = read("core.backups.restore_checks:choose_backups")
+FROM_BACKUP = read("core.backups.choice:choose_for_new_service")
 TEST_RESTORE = read("core.commands.backups:verify_backup")
 CLONE = read("core.replicated.supply:_request_volume")
 FOLDER = read("backup.tool_folders:folder_refusals")
@@ -48,14 +48,14 @@ RECORDS = "it reads or rebuilds the record of what exists already"
 NO_DATA = "it gives no instance any data or place"
 
 PLACES = {
-    "core.adoption.orders:_reservation": ADOPTION,
+    "core.adoption.commands:_reservation": ADOPTION,
     "core.adoption.runner:_adopt": ADOPTION,
     "core.adoption.runner:_give_back": ADOPTION,
     "core.launch.launcher:launch": START,
-    "core.placement.evaluate:resume": START,
+    "core.placement.evaluate:place_on_reservation": START,
     "core.moves.switch:switch": MOVE,
-    "core.volumes.duplicate_orders:_on_offering_host": place(
-        "core.volumes.duplicate_orders:use_duplicate"
+    "core.volumes.duplicate_commands:_on_offering_host": place(
+        "core.volumes.duplicate_commands:use_duplicate"
     ),
     "core.volumes.from_agent:revived": RETURN,
     "core.moves.switch:give_up_target": "it retires the target of a move",
@@ -66,11 +66,11 @@ PLACES = {
             "core.last_launch:task_info",
             "core.moves.offers:_launch_sender",
             "core.offers.cannot_encrypt:leave_agent",
-            "core.offers.guardrails:follow_domain",
-            "core.offers.relabelling:_put",
-            "core.offers.unexpected_resources:_follow",
-            "core.offers.unreachable_agents:_lost",
-            "core.records.preparation:note_outdated",
+            "core.offers.guardrails:record_fault_domain",
+            "core.offers.relabelling:_store_reservation",
+            "core.offers.unexpected_resources:_update_retired_location",
+            "core.offers.unreachable_agents:_with_tasks_lost",
+            "core.records.first_time_work:protect_outdated_instance",
             "core.stamps.mismatches:without_resolved_mismatches",
             "core.stamps.reports:pod_with_reported_stamps",
             "core.tasks.status:_with_confirmed_reservation",
@@ -92,7 +92,7 @@ PLACES = {
 
 READS = {
     "core.backups.choice:sources": RESTORE,
-    "core.backups.restore_order:_restore_of": RESTORE,
+    "core.backups.restore_checks:_restore_of": RESTORE,
     "core.replicated.supply:_clone_source": CLONE,
     "core.volumes.from_storage:_copy_of": read("core.volumes.from_storage:_former"),
     "secrets.delivery:_tool_folder": FOLDER,
@@ -208,13 +208,15 @@ def test_each_function_that_names_data_to_read_is_judged():
 
 def test_each_command_that_names_a_source_or_place_is_judged():
     kinds = [
-        each for each in vars(orders).values() if isinstance(each, type) and is_dataclass(each)
+        each
+        for each in vars(operator_commands).values()
+        if isinstance(each, type) and is_dataclass(each)
     ]
-    common = {each.name for each in fields(orders.Command)}
+    common = {each.name for each in fields(operator_commands.Command)}
     found = {
         kind.__name__
         for kind in kinds
-        if kind.__module__ == orders.__name__
+        if kind.__module__ == operator_commands.__name__
         and any(
             NAMES_A_SOURCE_OR_PLACE.search(word)
             or word.split("_")[0]
@@ -274,4 +276,4 @@ def test_only_the_judges_compare_classes_and_regions():
     }
     reports = ("compliance.", "core.conditions.", "core.moves.rebalance:")
     deciding = {name for name in callers["region"] if not name.startswith(reports)}
-    assert deciding == {"core.placement.guardrails:forbidden_location"}
+    assert deciding == {"core.placement.guardrails:location_breach"}

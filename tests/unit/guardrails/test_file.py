@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.records.policy import PolicyInForce, PolicyText
 from holdfast.daemon.policy_file import PolicyFile
 from holdfast.service.hosted import Hosted
@@ -90,12 +90,12 @@ def test_a_change_counts_once_it_has_stayed_and_a_bad_one_never(path):
     assert (file.look(2.0), file.look(3.0), regions(file)) == (False, True, ("us",))
     path.write_text("classes: [")
     assert (file.look(4.0), file.look(5.0), file.look(6.0)) == (False, True, False)
-    assert f"{path}:1" in file.in_force.trouble
+    assert f"{path}:1" in file.in_force.file_problem
     path.unlink()
     assert file.look(7.0)
     assert (regions(file), file.in_force.since) == (("us",), 5.0)
     path.write_text(US)
-    assert (file.look(8.0), file.look(9.0), file.in_force.trouble) == (False, True, "")
+    assert (file.look(8.0), file.look(9.0), file.in_force.file_problem) == (False, True, "")
 
 
 @pytest.mark.parametrize("text", [None, "classes: [", "#" * 600_000], ids=["absent", "bad", "long"])
@@ -104,34 +104,34 @@ def test_a_start_with_an_unusable_file_needs_a_stored_one(path, text):
     with pytest.raises(BadPolicy):
         PolicyFile(path).begin(None, 0.0)
     file = PolicyFile(path)
-    assert str(path) in file.begin(PolicyText(str(path), US), 0.0).trouble
+    assert str(path) in file.begin(PolicyText(str(path), US), 0.0).file_problem
     assert regions(file) == ("us",)
 
 
 def test_a_start_without_the_option_keeps_the_stored_one(path):
     file = PolicyFile(None)
-    assert "without --policy" in file.begin(PolicyText(str(path), US), 0.0).trouble
+    assert "without --policy" in file.begin(PolicyText(str(path), US), 0.0).file_problem
     assert regions(file) == ("us",)
-    assert not PolicyFile(None).begin(None, 0.0).trouble
+    assert not PolicyFile(None).begin(None, 0.0).file_problem
 
 
 def test_a_stored_one_that_cannot_be_read_allows_nothing_and_stays_stored(path):
     stored = PolicyText(str(path), "images: {signed-by: [gone.pub]}")
     known = PolicyFile(None).begin(stored, 0.0)
     assert known.site.lost
-    assert known.kept == stored
+    assert known.text_to_store == stored
 
 
 def test_a_file_without_rules_is_not_stored(path):
     path.write_text("classes: {}\n")
-    assert PolicyFile(path).begin(PolicyText(str(path), US), 0.0).kept is None
+    assert PolicyFile(path).begin(PolicyText(str(path), US), 0.0).text_to_store is None
 
 
 def test_a_stored_one_with_a_name_that_is_refused_today_stays_in_force(path):
     path.write_text("classes: {personal: {services: [shop, customers orders]}}")
     known = PolicyFile(path).begin(PolicyText(str(path), path.read_text()), 0.0)
     assert known.site.assigned("shop") == "personal"
-    assert "Is a comma missing?" in known.trouble
+    assert "Is a comma missing?" in known.file_problem
 
 
 def test_limits_for_default_get_a_warning():

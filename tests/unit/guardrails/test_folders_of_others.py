@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.backup.tool_folders import folder_refusals
-from holdfast.core.records.catalog import Found, Unread
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.catalog import BackupListing, ListingGap
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.daemon.start_folders import require_folders, with_judged_folders
 from holdfast.engine.exit import Fatal
 from holdfast.service.policy.model import NO_POLICY
@@ -17,7 +17,7 @@ from tests.unit.made_up_backups import backup_of
 
 EU = {"regions": ["eu"], "repositories": ["archive"]}
 RULES, LISTED = policy(EU), policy(EU, classes={"public": {"services": ["db"]}})
-UNREAD = Found(unread=(Unread("archive", Trouble.OTHER, "it is away"),))
+UNREAD = BackupListing(gaps=(ListingGap("archive", FailureCode.OTHER, "it is away"),))
 NO_EVIDENCE, PERSONAL = "nothing shows the class", "has the class personal"
 
 
@@ -28,7 +28,7 @@ def with_folder(name, of=None, data_class=None):
 
 def backups(data_class="", repository="archive"):
     tags = (f"class={data_class}",) if data_class else ()
-    return Found((backup_of("a", repository=repository, tags=tags),))
+    return BackupListing((backup_of("a", repository=repository, tags=tags),))
 
 
 READER, SOURCE = with_folder("copy", "db"), with_folder("db", data_class="personal")
@@ -37,21 +37,21 @@ READER, SOURCE = with_folder("copy", "db"), with_folder("db", data_class="person
 @pytest.mark.parametrize(
     ("reader", "running", "rules", "found", "words"),
     [
-        (READER, [SOURCE], RULES, Found(), PERSONAL),
+        (READER, [SOURCE], RULES, BackupListing(), PERSONAL),
         (READER, [SOURCE], RULES, backups(), PERSONAL),
         (READER, [], NO_POLICY, backups("personal"), "which the policy lacks"),
-        (READER, [], NO_POLICY, Found(), NO_EVIDENCE),
-        (READER, [], RULES, Found(), NO_EVIDENCE),
+        (READER, [], NO_POLICY, BackupListing(), NO_EVIDENCE),
+        (READER, [], RULES, BackupListing(), NO_EVIDENCE),
         (READER, [], NO_POLICY, UNREAD, "cannot be read: it is away"),
-        (READER, [service(data_class=None, name="db")], NO_POLICY, Found(), NO_EVIDENCE),
+        (READER, [service(data_class=None, name="db")], NO_POLICY, BackupListing(), NO_EVIDENCE),
         (with_folder("db", "db"), [], NO_POLICY, backups(repository="own"), NO_EVIDENCE),
         (with_folder("db"), [], NO_POLICY, backups("personal"), PERSONAL),
         (READER, [], NO_POLICY, backups(), ""),
-        (READER, [with_folder("db")], NO_POLICY, Found(), ""),
+        (READER, [with_folder("db")], NO_POLICY, BackupListing(), ""),
         (READER, [], LISTED, UNREAD, ""),
         (READER, [READER, SOURCE], RULES, UNREAD, ""),
         (with_folder("copy", "db", "personal"), [], RULES, backups("personal"), ""),
-        (with_folder("db"), [], NO_POLICY, Found(), ""),
+        (with_folder("db"), [], NO_POLICY, BackupListing(), ""),
     ],
 )
 def test_a_new_folder_needs_evidence_of_its_class(reader, running, rules, found, words):

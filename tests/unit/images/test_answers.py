@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.daemon.start_images import for_installation
 from holdfast.engine.exit import Fatal
 from holdfast.images.agents import AgentSource

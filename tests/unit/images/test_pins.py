@@ -9,9 +9,9 @@ from holdfast import __version__
 from holdfast.core import events as ev
 from holdfast.core.conditions.summary import of_service
 from holdfast.core.records.pin_label import PIN_LABEL, pin_label
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.policy import PolicyInForce
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.daemon.starting import announced, hear
 from holdfast.service.changes import executor_changed, pod_changed
 from holdfast.service.encode import from_json, to_json
@@ -169,7 +169,7 @@ def test_the_core_refuses_a_new_image_without_evidence(pin, lacking):
     assert (status, f"policy in force ({lacking})" in message) == (409, True)
     service.step(ev.SchedulerStarted(replace(start(with_image(tag="2"), pin), since=service.now)))
     assert service.runs == with_image()
-    assert lacking in service.single.ledger.starts[OURS].refused[0]
+    assert lacking in service.single.ledger.scheduler_starts[OURS].refused[0]
 
 
 def test_no_new_image_is_accepted_while_the_policy_is_lost():
@@ -184,7 +184,7 @@ def deployed(spec):
     world.settle(rounds=3)
     for agent in world.agents.values():
         world.step(ev.AgentInspected(f"agent-{agent.number}", ABLE))
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     world.settle()
     return world
 
@@ -199,7 +199,7 @@ def test_a_rebuild_finds_the_pin_and_restarts_nothing(tmp_path):
     world = deployed(pinned)
     rebuilt(world, spec)
     world.settle(after=60)
-    assert (world.launched, world.killed, world.status()) == ([], [], Status.COMPLETE)
+    assert (world.launched, world.killed, world.status()) == ([], [], PlanStatus.COMPLETE)
     assert world.core.ledger.service == pinned
 
 

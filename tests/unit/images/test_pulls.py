@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.records.pin_label import pin_in, pin_label
+from holdfast.core.records.pin_label import pin_from_label, pin_label
 from holdfast.images.agents import AgentSource, common_source
 from holdfast.images.checker import ImageChecker
 from holdfast.images.contents import config_of
@@ -62,12 +62,12 @@ def test_an_index_gets_a_translation_and_a_config_that_survive_in_a_label(public
     manifest = public.get("app", f"manifests/{pin.digest}").json()
     assert pin.blobs == tuple(each["digest"] for each in (manifest["config"], *manifest["layers"]))
     assert pin.config == ImageConfig(user="app", stop_signal="INT", volumes=("/data",))
-    assert pin_in(pin_label(with_images("app:1", pin=pin).pods[0]), "app:1") == pin
+    assert pin_from_label(pin_label(with_images("app:1", pin=pin).pods[0]), "app:1") == pin
 
 
 def test_the_label_of_an_earlier_release_is_read():
     label = {"image": "a", "digest": DIGEST, "index": "", "signed_by": "", "scanned_by": ""}
-    assert pin_in(json.dumps(label), "a") == ImagePin(DIGEST)
+    assert pin_from_label(json.dumps(label), "a") == ImagePin(DIGEST)
 
 
 def test_no_registry_is_asked_for_a_folder_or_for_an_image_that_runs():

@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.instances.unchecked_images import types_that_ran
+from holdfast.core import operator_commands as od
+from holdfast.core.instances.unchecked_images import types_with_proven_image
 from holdfast.core.plans import waiters
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.policy import PolicyInForce
 from holdfast.service.hosted import Hosted
 from holdfast.service.image_pins import UNCHECKED, kept_pins
@@ -48,32 +48,35 @@ def waiting(tmp_path, monkeypatch):
     world = deployed(replace(spec, pods=(replace(spec.pods[0], image=f"{APP}:1", pin=UNCHECKED),)))
     update(world, "2", UNCHECKED)
     assert (world.killed, images(world)) == ([], {f"{APP}:1"})
-    assert world.status() is not Status.COMPLETE
+    assert world.status() is not PlanStatus.COMPLETE
     return world
 
 
 def test_a_check_lets_the_update_go_on(waiting):
     ledger = waiting.core.ledger
-    assert kept_pins(ledger.service, [ledger.service], types_that_ran(ledger, ledger.service)) == {}
+    assert (
+        kept_pins(ledger.service, [ledger.service], types_with_proven_image(ledger, ledger.service))
+        == {}
+    )
     update(waiting, "2", B)
-    assert (waiting.status(), images(waiting)) == (Status.COMPLETE, {f"{APP}@{B.digest}"})
+    assert (waiting.status(), images(waiting)) == (PlanStatus.COMPLETE, {f"{APP}@{B.digest}"})
 
 
 def test_an_exemption_lets_the_update_go_on(waiting):
     policy = SitePolicy(images=ImageRules(exempt=(f"{APP}:*",)))
     waiting.step(ev.PolicyRead(PolicyInForce(policy)))
     settle(waiting)
-    assert (waiting.status(), images(waiting)) == (Status.COMPLETE, {f"{APP}:2"})
+    assert (waiting.status(), images(waiting)) == (PlanStatus.COMPLETE, {f"{APP}:2"})
 
 
 def test_the_others_follow_an_instance_that_was_forced_to_try_the_image(waiting):
-    for verb in (od.Verb.POD_RESTART, od.Verb.POD_REPLACE):
+    for verb in (od.CommandVerb.POD_RESTART, od.CommandVerb.POD_REPLACE):
         assert waiting.order(verb, "db-1") == 409
-    assert waiting.order(od.Verb.POD_RESTART, "db-1") == 409
+    assert waiting.order(od.CommandVerb.POD_RESTART, "db-1") == 409
     assert "could not check the image" in waiting.answer
-    assert waiting.order(od.Verb.POD_RESTART, "db-1", force=True) == 200
+    assert waiting.order(od.CommandVerb.POD_RESTART, "db-1", force=True) == 200
     settle(waiting)
-    assert (waiting.status(), images(waiting)) == (Status.COMPLETE, {f"{APP}:2"})
+    assert (waiting.status(), images(waiting)) == (PlanStatus.COMPLETE, {f"{APP}:2"})
 
 
 def test_a_new_scheduler_also_waits_and_a_failed_task_returns_with_its_image(waiting):
@@ -88,9 +91,9 @@ def test_a_new_scheduler_also_waits_and_a_failed_task_returns_with_its_image(wai
 def test_an_unchecked_image_that_runs_holds_up_no_other_change(waiting):
     update(waiting, "1", UNCHECKED, share_pid_namespace=True)
     assert waiting.killed
-    assert waiting.status() is Status.COMPLETE
+    assert waiting.status() is PlanStatus.COMPLETE
     ledger = waiting.core.ledger
-    assert types_that_ran(ledger, ledger.service) == {"db"}
+    assert types_with_proven_image(ledger, ledger.service) == {"db"}
 
 
 def test_a_start_with_a_changed_file_pins_an_image_that_never_ran():

@@ -49,7 +49,7 @@ def test_variables_of_the_scheduler():
     names = ("EXECUTOR_CPUS", "EXECUTOR_MEM_MB", "IMPLICIT_RECONCILIATION_PERIOD_MS")
     found = read_settings(dict(zip(names, ("200m", "1Gi", "5m"), strict=True)))
     assert (found.executor.cpus, found.executor.memory_mb) == (0.2, 1024)
-    assert found.conduct.reconciliation == 300
+    assert found.core_settings.reconciliation_seconds == 300
 
 
 def test_options_of_the_package():

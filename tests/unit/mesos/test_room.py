@@ -2,9 +2,9 @@
 
 import pytest
 
-from holdfast.core.backups.room import new_places
+from holdfast.core.backups.room import simulate_new_reservations
 from holdfast.core.errors import CannotRestore
-from holdfast.core.placement.owner import USUAL_SHARE
+from holdfast.core.placement.owner import DEFAULT_EXECUTOR_SHARE
 from holdfast.core.placement.pool import AgentPool
 from holdfast.mesos.room import parse_room
 from tests.unit.core.backups.test_restore_order import ONE
@@ -39,7 +39,7 @@ def test_what_is_reserved_or_in_use_is_no_room():
     disks = scalar("disk", 100), scalar("disk", 900, **RESERVED), mount("/a", 500)
     used = scalar("cpus", 1), scalar("cpus", 2, **RESERVED), scalar("disk", 30), ports(2002, 2003)
     room = parse_room({"agents": [agent(*disks, used=used), agent(deactivated=True)]})
-    free = AgentPool(room.agents).free()
+    free = AgentPool(room.agents).copy_of_free()
     assert (free.amounts["cpus"], free.amounts["disk"], room.unknown) == (3, 70, "")
     assert free.ports == [(2000, 2001), (2004, 2009)]
     assert [disk.amount for disk in free.disks] == [500]
@@ -54,7 +54,9 @@ def test_a_mount_volume_needs_another_whole_disk():
 
     def places(*disks):
         room = parse_room({"agents": [agent(scalar("disk", 9000), *disks)]})
-        return new_places(ledger, ledger.service.pod("db"), ["db-0"], room, USUAL_SHARE)
+        return simulate_new_reservations(
+            ledger, ledger.service.pod("db"), ["db-0"], room, DEFAULT_EXECUTOR_SHARE
+        )
 
     with pytest.raises(CannotRestore, match="room for 0 of 1"):
         places(mount("/a", 500, **RESERVED), mount("/b", 99))

@@ -3,7 +3,7 @@
 import pytest
 
 from holdfast.agent.backup.rules.backing_up import made_line
-from holdfast.core.tasks.cause import kind_of
+from holdfast.core.tasks.cause import failure_kind_of
 from holdfast.mesos.parse import parse_task_status
 from holdfast.mesos.status_signs import NO_SIGNS, Sign
 from holdfast_executor.contract.causes import DISK_FULL, NO_CAUSES, PORT_IN_USE, Causes
@@ -17,12 +17,12 @@ def parsed(message, causes=None, state="TASK_FAILED"):
 
 def test_the_codes_of_the_executor_count_whatever_its_words_are():
     status = parsed("any words", Causes((PORT_IN_USE, DISK_FULL), ("data", "log")))
-    assert (kind_of(status), status.signs.full_volumes) == ("disk_full", ("data", "log"))
+    assert (failure_kind_of(status), status.signs.full_volumes) == ("disk_full", ("data", "log"))
 
 
 def test_the_words_of_a_released_executor_are_parsed():
     status = parsed("exit code 1: volume data is full: 0 of 9 MB are free")
-    assert (kind_of(status), status.signs.full_volumes) == ("disk_full", ("data",))
+    assert (failure_kind_of(status), status.signs.full_volumes) == ("disk_full", ("data",))
 
 
 @pytest.mark.parametrize(
@@ -43,12 +43,12 @@ def test_a_memory_limit_is_recognized_in_each_form_that_mesos_has(rest, limit):
 
 def test_the_output_of_a_server_names_no_full_volume():
     assert parsed("exit code 1: volume data is full", NO_CAUSES).signs.full_volumes == ()
-    assert kind_of(parsed("exit code 1: No space left on device", NO_CAUSES)) == "disk_full"
+    assert failure_kind_of(parsed("exit code 1: No space left on device", NO_CAUSES)) == "disk_full"
 
 
 def test_a_code_of_a_later_executor_is_left_out():
     status = parsed("exit code 1", Causes(("later",)))
-    assert (status.signs, kind_of(status)) == (NO_SIGNS, "crashed")
+    assert (status.signs, failure_kind_of(status)) == (NO_SIGNS, "crashed")
 
 
 def test_the_last_line_of_a_backup_is_recognized():

@@ -6,12 +6,12 @@ from typing import Any
 import pytest
 from immutables import Map
 
-from holdfast.core.records.backups import BackupOf, Finding, FindingKind
+from holdfast.core.records.backups import BackupFinding, BackupFindingKind, BackupSubject
 from holdfast.core.records.failures import FailureKind, LastFailure
 from holdfast.core.records.maintenance import Cordon
-from holdfast.core.recovery.decision import Choice, RecoveryDecision
+from holdfast.core.recovery.decision import RecoveryChoice, RecoveryDecision
 from holdfast.core.recovery.failure import FailureCause
-from holdfast.core.view import Upkeep, View
+from holdfast.core.view import MaintenanceState, View
 from holdfast.mesos.messages import TaskState
 from holdfast.notify.alerts import Level
 from holdfast.notify.incidents import Change, Incident
@@ -28,13 +28,13 @@ CRASH = LastFailure(FailureKind.CRASHED, "exit code 1: FATAL: no http://ann:pass
 
 def down(serves: bool = False, **changes: Any) -> View:
     """etcd-0 has crashed."""
-    crashed = pod(0, task(TaskState.FAILED, failed=CRASH, failures=1, since=NOW))
+    crashed = pod(0, task(TaskState.FAILED, last_failure=CRASH, failure_count=1, since=NOW))
     pods = {"etcd-0": crashed, "etcd-1": pod(1), "etcd-2": pod(2)}
-    upkeep = Upkeep(down=Map({"etcd-0": serves}))
-    return replace(all_well(), **{"pods": pods, "upkeep": upkeep, **changes})
+    upkeep = MaintenanceState(down=Map({"etcd-0": serves}))
+    return replace(all_well(), **{"pods": pods, "maintenance": upkeep, **changes})
 
 
-def decided(choice: Choice, cause: FailureCause) -> dict[str, RecoveryDecision]:
+def decided(choice: RecoveryChoice, cause: FailureCause) -> dict[str, RecoveryDecision]:
     return {"etcd-0": RecoveryDecision("etcd-0", choice, "why", NOW, cause=cause)}
 
 
@@ -43,15 +43,34 @@ def decided(choice: Choice, cause: FailureCause) -> dict[str, RecoveryDecision]:
     [
         (down(), Level.FAILURE),
         (down(serves=True), Level.UNSETTLED),
-        (down(failing={"etcd-0": "it fails after the update"}), Level.ACTION_REQUIRED),
-        (down(verdicts=decided(Choice.ASK, FailureCause.DOWN)), Level.ACTION_REQUIRED),
-        (down(verdicts=decided(Choice.WAIT, FailureCause.UNREACHABLE)), Level.ACTION_REQUIRED),
-        (down(verdicts=decided(Choice.REPLACE, FailureCause.UNREACHABLE)), Level.FAILURE),
-        (down(verdicts=decided(Choice.WAIT, FailureCause.DRAINED)), Level.PLANNED),
-        (down(verdicts=decided(Choice.WAIT, FailureCause.SERVICED)), Level.PLANNED),
+        (down(update_failures={"etcd-0": "it fails after the update"}), Level.ACTION_REQUIRED),
+        (
+            down(recovery_decisions=decided(RecoveryChoice.ASK, FailureCause.DOWN)),
+            Level.ACTION_REQUIRED,
+        ),
+        (
+            down(recovery_decisions=decided(RecoveryChoice.WAIT, FailureCause.UNREACHABLE)),
+            Level.ACTION_REQUIRED,
+        ),
+        (
+            down(recovery_decisions=decided(RecoveryChoice.REPLACE, FailureCause.UNREACHABLE)),
+            Level.FAILURE,
+        ),
+        (
+            down(recovery_decisions=decided(RecoveryChoice.WAIT, FailureCause.DRAINED)),
+            Level.PLANNED,
+        ),
+        (
+            down(recovery_decisions=decided(RecoveryChoice.WAIT, FailureCause.SERVICED)),
+            Level.PLANNED,
+        ),
         (down(paused={"etcd-0": frozenset({"member"})}), Level.PLANNED),
         (
-            down(upkeep=Upkeep({"host-1": Cordon("host-1", NOW)}, down=Map({"etcd-0": False}))),
+            down(
+                maintenance=MaintenanceState(
+                    {"host-1": Cordon("host-1", NOW)}, down=Map({"etcd-0": False})
+                )
+            ),
             Level.PLANNED,
         ),
     ],
@@ -67,13 +86,17 @@ def test_a_failure_is_told_with_its_cause_and_without_passwords() -> None:
 
 
 def test_of_a_lost_agent_the_decision_is_told() -> None:
-    view = framework(down(verdicts=decided(Choice.WAIT, FailureCause.UNREACHABLE)))
+    view = framework(
+        down(recovery_decisions=decided(RecoveryChoice.WAIT, FailureCause.UNREACHABLE))
+    )
     assert reason(view, ETCD_0) == "etcd-0: why"
 
 
 def test_a_backup_that_fails_is_told_unless_its_instance_is_down() -> None:
-    failed = Finding(FindingKind.FAILED, BackupOf("backup-nightly", "etcd-0"), 1.0, "FATAL")
-    view = replace(all_well(), findings=[failed])
+    failed = BackupFinding(
+        BackupFindingKind.FAILED, BackupSubject("backup-nightly", "etcd-0"), 1.0, "FATAL"
+    )
+    view = replace(all_well(), backup_findings=[failed])
     subject = Subject(SERVICE.name, "backup-nightly", SubjectKind.BACKUP, "etcd-0")
     assert alerts(framework(view)) == {subject: Level.FAILURE}
     assert "FATAL" in reason(framework(view), subject)
@@ -85,7 +108,7 @@ def test_a_backup_that_fails_is_told_unless_its_instance_is_down() -> None:
     )
     assert instances(incident) == ("etcd-0",)
 
-    with_down = down(findings=[failed])
+    with_down = down(backup_findings=[failed])
     assert alerts(framework(with_down)) == {ETCD_0: Level.FAILURE, subject: Level.UNSETTLED}
 
 
@@ -101,7 +124,7 @@ def test_a_backup_that_fails_is_told_unless_its_instance_is_down() -> None:
 def test_a_volume_that_is_nearly_full_is_told(
     use: VolumeUse, level: Level | None, why: str
 ) -> None:
-    view = framework(replace(all_well(), used={"volume-0": use}))
+    view = framework(replace(all_well(), volume_use={"volume-0": use}))
     subject = Subject(SERVICE.name, "data", SubjectKind.VOLUME, "etcd-0")
     assert alerts(view).get(subject) == level
     assert why in reason(view, subject)

@@ -5,9 +5,9 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.events import DrillTold
-from holdfast.core.records.drills import DrillRun, Phase, Place
-from holdfast.core.view import Link
+from holdfast.core.events import DrillNotificationAccepted
+from holdfast.core.records.drills import DrillExecutor, DrillPhase, DrillRun
+from holdfast.core.view import MesosLink
 from holdfast.notify.failures import Refused
 from holdfast.notify.message import NOTIFICATION, Kind, Status, rehearsal
 from holdfast.notify.routes import Route, Routes, Target
@@ -19,13 +19,13 @@ from tests.unit.notify.test_notifier import Process, lost
 
 
 def drill(id_="d1", fault=Fault.POWER_CUT, target="etcd-0", **changes):
-    places = (Place(target, "host-1", "agent", "executor", ()),) if target else ()
+    places = (DrillExecutor(target, "host-1", "agent", "executor", ()),) if target else ()
     spec = DrillSpec(fault, fault, "etcd", 60, 600)
     run = DrillRun(id_, spec, "ann", "", 90.0, "c", number=1, targets=places)
-    return replace(run, **{"phase": Phase.FAULT, "ordered_at": 99.0, **changes})
+    return replace(run, **{"phase": DrillPhase.FAULT, "ordered_at": 99.0, **changes})
 
 
-ENDED = drill(phase=Phase.ENDED)
+ENDED = drill(phase=DrillPhase.ENDED)
 
 
 def taken(process, view, start, end):
@@ -40,15 +40,15 @@ def taken(process, view, start, end):
 
 def test_a_failure_of_the_drill_is_told_at_once_and_resolved_when_it_ends():
     process = Process(MemoryStore())
-    (told,) = taken(process, lost("etcd-0", drills=[drill()]), 100, 101)
+    (told,) = taken(process, lost("etcd-0", drill_runs=[drill()]), 100, 101)
     assert (told.drill, told.status, told.instances) == ("d1", Status.FIRING, ("etcd-0",))
     assert told.title.startswith("[DRILL] etcd-0 of ")
     assert told.text.startswith("This is the drill power-cut of ")
     assert "Nobody has to act" in told.text.splitlines()[0]
     assert cloud_event(told, "db")["data"]["drill"] == "d1"
-    assert process.posted == [DrillTold("d1", "all")]
-    assert not taken(process, lost(drills=[drill()]), 101, 200)
-    (over,) = taken(process, lost(drills=[ENDED]), 200, 400)
+    assert process.posted == [DrillNotificationAccepted("d1", "all")]
+    assert not taken(process, lost(drill_runs=[drill()]), 101, 200)
+    (over,) = taken(process, lost(drill_runs=[ENDED]), 200, 400)
     assert (over.drill, over.key, over.status, over.at) == ("d1", told.key, Status.RESOLVED, 200)
     assert over.title.startswith("[DRILL] Resolved: ")
     assert (len(set(process.posted)), process.store.records) == (1, {})
@@ -56,7 +56,7 @@ def test_a_failure_of_the_drill_is_told_at_once_and_resolved_when_it_ends():
 
 def test_another_instance_waits_as_usual_and_has_its_own_incident():
     process = Process(MemoryStore())
-    marked, real = taken(process, lost("etcd-0", "etcd-1", drills=[drill()]), 100, 200)
+    marked, real = taken(process, lost("etcd-0", "etcd-1", drill_runs=[drill()]), 100, 200)
     assert (marked.at, marked.drill, marked.instances) == (100, "d1", ("etcd-0",))
     assert (real.at, real.drill, "etcd-1" in real.instances) == (160, "", True)
     assert "DRILL" not in real.title
@@ -65,8 +65,8 @@ def test_another_instance_waits_as_usual_and_has_its_own_incident():
 
 def test_what_is_still_wrong_afterwards_is_a_real_failure():
     process = Process(MemoryStore())
-    (told,) = taken(process, lost("etcd-0", drills=[drill()]), 100, 200)
-    over, real = taken(process, lost("etcd-0", drills=[ENDED]), 200, 300)
+    (told,) = taken(process, lost("etcd-0", drill_runs=[drill()]), 100, 200)
+    over, real = taken(process, lost("etcd-0", drill_runs=[ENDED]), 200, 300)
     assert (over.key, over.status) == (told.key, Status.RESOLVED)
     assert "not all is well: etcd-0" in over.text
     assert (real.at, real.drill, real.status) == (260, "", Status.FIRING)
@@ -76,8 +76,8 @@ def test_what_is_still_wrong_afterwards_is_a_real_failure():
 def test_each_drill_is_told_also_of_an_instance_whose_real_incident_is_open():
     process = Process(MemoryStore())
     assert len(taken(process, lost("etcd-0"), 0, 100)) == 1
-    (first,) = taken(process, lost("etcd-0", drills=[drill()]), 100, 101)
-    over, second = taken(process, lost("etcd-0", drills=[ENDED, drill("d2")]), 101, 102)
+    (first,) = taken(process, lost("etcd-0", drill_runs=[drill()]), 100, 101)
+    over, second = taken(process, lost("etcd-0", drill_runs=[ENDED, drill("d2")]), 101, 102)
     assert [each.drill for each in (first, over, second)] == ["d1", "d1", "d2"]
     assert {each.id for each in process.posted} == {"d1", "d2"}
 
@@ -85,7 +85,7 @@ def test_each_drill_is_told_also_of_an_instance_whose_real_incident_is_open():
 @pytest.mark.parametrize("run", [drill(fault=Fault.WATCH), drill(ordered_at=None), ENDED])
 def test_without_a_fault_nothing_is_marked_and_no_key_is_added(run):
     process = Process(MemoryStore())
-    (told,) = process.run(lost("etcd-0", drills=[run]), 100, 200)
+    (told,) = process.run(lost("etcd-0", drill_runs=[run]), 100, 200)
     assert told.at == 160
     assert "drill" not in {*cloud_event(told, "db")["data"], *NOTIFICATION.to_json(told)}
     assert not [record for record in process.store.load().values() if "drill" in record]
@@ -93,25 +93,27 @@ def test_without_a_fault_nothing_is_marked_and_no_key_is_added(run):
 
 @pytest.mark.parametrize(("fault", "marks"), [(Fault.LOSE_MASTER, ["d1"]), (Fault.KILL_TASK, [])])
 def test_the_master_is_lost_only_by_its_own_drill(fault, marks):
-    view = lost(connected=False, drills=[drill(fault=fault, target="")])
+    view = lost(connected=False, drill_runs=[drill(fault=fault, target="")])
     assert [each.drill for each in Process(MemoryStore()).run(view, 100, 110)] == marks
 
 
 def test_the_start_of_a_scheduler_is_no_sign_of_the_fault():
-    view = lost(drills=[drill()], link=Link(100.0, reconciling=True, never_told=True))
+    view = lost(
+        drill_runs=[drill()], mesos_link=MesosLink(100.0, reconciling=True, awaits_task_list=True)
+    )
     assert not Process(MemoryStore()).run(view, 100, 110)
 
 
 def test_a_successor_tells_the_core_if_that_was_not_stored():
-    records, view = MemoryStore(), lost("etcd-0", drills=[drill()])
+    records, view = MemoryStore(), lost("etcd-0", drill_runs=[drill()])
     first = Process(records)
     (told,) = first.run(view, 100, 101)
     first.arrived()
     first.run(view, 101, 102)  # this step may have begun before the event was queued
     successor = Process(records)
     assert taken(successor, view, 102, 110) == [told]
-    assert set(successor.posted) == {DrillTold("d1", "all")}
-    (over,) = Process(records).run(lost(drills=[ENDED]), 110, 111)
+    assert set(successor.posted) == {DrillNotificationAccepted("d1", "all")}
+    (over,) = Process(records).run(lost(drill_runs=[ENDED]), 110, 111)
     assert (over.key, over.drill) == (told.key, "d1")
 
 
@@ -120,7 +122,7 @@ def test_a_route_for_other_events_or_services_is_not_told():
         Route("commands", Target.WEBHOOK, "", events=frozenset({Kind.COMMAND})),
         Route("other", Target.WEBHOOK, "", services=frozenset({"other"})),
     )
-    assert not Process(MemoryStore(), *routes).run(lost("etcd-0", drills=[drill()]), 100, 110)
+    assert not Process(MemoryStore(), *routes).run(lost("etcd-0", drill_runs=[drill()]), 100, 110)
     assert [Routes(routes).tells_failures(name) for name in ("db", "other")] == [False, True]
 
 
@@ -129,7 +131,7 @@ def test_a_notification_that_is_refused_has_told_nobody():
         raise Refused("no")
 
     process, done, arrived = Process(MemoryStore()), threading.Event(), []
-    (told,) = process.run(lost("etcd-0", drills=[drill()]), 100, 101)
+    (told,) = process.run(lost("etcd-0", drill_runs=[drill()]), 100, 101)
     process.notifier.dropped(told.id)
     assert not process.posted
     sender = Sender(Routes(()), {"all": refuse})

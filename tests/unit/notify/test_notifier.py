@@ -14,9 +14,9 @@ from immutables import Map
 from holdfast.core import effects as ef
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.records.uninstall import Uninstalling
-from holdfast.core.recovery.decision import Choice, RecoveryDecision
+from holdfast.core.recovery.decision import RecoveryChoice, RecoveryDecision
 from holdfast.core.recovery.failure import FailureCause
-from holdfast.core.view import Upkeep, View
+from holdfast.core.view import MaintenanceState, View
 from holdfast.notify import looks
 from holdfast.notify import notifier as module
 from holdfast.notify import sender as sending
@@ -38,12 +38,16 @@ def lost(*names: str, **changes: Any) -> View:
     """The service while the agents of these instances are unreachable."""
     decisions = {
         name: RecoveryDecision(
-            name, Choice.WAIT, "agent host-1 is unreachable", 0.0, cause=FailureCause.UNREACHABLE
+            name,
+            RecoveryChoice.WAIT,
+            "agent host-1 is unreachable",
+            0.0,
+            cause=FailureCause.UNREACHABLE,
         )
         for name in names
     }
-    down = Upkeep(down=Map(dict.fromkeys(names, False)))
-    return replace(all_well(), **{"verdicts": decisions, "upkeep": down, **changes})
+    down = MaintenanceState(down=Map(dict.fromkeys(names, False)))
+    return replace(all_well(), **{"recovery_decisions": decisions, "maintenance": down, **changes})
 
 
 class Process:
@@ -125,7 +129,7 @@ def test_what_an_operator_stopped_or_uninstalls_is_no_failure() -> None:
 
 
 def test_a_refused_definition_is_told() -> None:
-    (told,) = Process(MemoryStore()).run(lost(refused=("the role changed",)), 100, 200)
+    (told,) = Process(MemoryStore()).run(lost(definition_errors=("the role changed",)), 100, 200)
     assert "svc.yml" in told.title
     assert "the role changed" in told.text
 

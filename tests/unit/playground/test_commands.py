@@ -6,8 +6,8 @@ import pytest
 from click.testing import CliRunner
 
 from holdfast import ready_made
-from holdfast.core.placement.evaluate import amounts
-from holdfast.core.placement.owner import USUAL_SHARE
+from holdfast.core.placement.evaluate import required_amounts
+from holdfast.core.placement.owner import DEFAULT_EXECUTOR_SHARE
 from holdfast.service.load import load
 from holdfast_playground.cluster import Cluster
 from holdfast_playground.commands import _print_table, default_directory, playground
@@ -98,7 +98,7 @@ def test_each_ready_made_service_fits_on_agents_with_the_default_resources(name:
     offered = {resource: value for resource, value in pairs if resource != "ports"}
     spec = load(ready_made.SERVICES / name / "svc.yml", {"FRAMEWORK_ZOOKEEPER": "zk1:2181"})
     for pod in spec.pods:
-        cpus, memory_mb, _ = amounts(pod, USUAL_SHARE)
+        cpus, memory_mb, _ = required_amounts(pod, DEFAULT_EXECUTOR_SHARE)
         needed = {
             "cpus": cpus,
             "mem": memory_mb,

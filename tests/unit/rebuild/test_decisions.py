@@ -5,8 +5,8 @@ import pytest
 from holdfast import releases
 from holdfast.api.routes import status
 from holdfast.core.conditions.plans import of_plans
-from holdfast.core.orders import Verb
-from holdfast.core.records.lost_definition import UNCONFIRMED
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.lost_definition import UNCONFIRMED_DEFINITION_MESSAGE
 from holdfast.rebuild.decisions import LOST
 from holdfast_cli.observe import status as cli_status
 from tests.releases.written_keys import DEFAULT, kept
@@ -50,17 +50,17 @@ def test_no_server_starts_with_an_unconfirmed_definition(spec, tmp_path, is_stop
         world.stop("db-1")
     rebuilt(world, read(tmp_path, SVC_YML.replace("serve data", "serve old")))
     world.settle()
-    assert world.order(Verb.POD_RESTART, "db-0", force=True) == 409
+    assert world.order(CommandVerb.POD_RESTART, "db-0", force=True) == 409
     if not is_stopped:
         world.end("db-1-server")
     world.settle()
     assert world.names_launched() == []
     view = world.core.view(world.now)
-    assert UNCONFIRMED in view.explanations["db-1"].reason
-    assert any(UNCONFIRMED in each.text for each in of_plans(view, ()))
+    assert UNCONFIRMED_DEFINITION_MESSAGE in view.explanations["db-1"].reason
+    assert any(UNCONFIRMED_DEFINITION_MESSAGE in each.text for each in of_plans(view, ()))
 
     world.start(read(tmp_path, SVC_YML.replace("serve data", wanted)))
-    world.order(Verb.PLAN_CONTINUE, "deploy")
+    world.order(CommandVerb.PLAN_CONTINUE, "deploy")
     world.until(lambda: "db-1-server" in world.running())
     assert world.launch_of("db-1-server").command == wanted
     assert "db-1-format" not in world.names_launched()
@@ -84,5 +84,5 @@ def test_a_scheduled_plan_waits_until_it_is_resumed(tmp_path):
     world.behaviour["purge"] = ENDS
     assert any("`holdfast plan resume purge`" in line for line in rebuilt(world, spec))
     assert world.settle(after=20.0).names_launched() == []
-    world.order(Verb.PLAN_CONTINUE, "purge")
+    world.order(CommandVerb.PLAN_CONTINUE, "purge")
     assert "db-0-purge" in world.settle(after=20.0).names_launched()

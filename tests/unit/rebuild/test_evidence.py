@@ -5,11 +5,11 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core import orders as od
-from holdfast.core.instances.replace import begin_with
-from holdfast.core.orders import Verb
+from holdfast.core import operator_commands as od
+from holdfast.core.instances.replace import begin_restore
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.core.records.half_restored import is_half_restored
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.pods import BackupSource, Pod, Retired
 from holdfast.rebuild import present
 from holdfast.rebuild.choices import CannotRebuild, Choices
@@ -33,15 +33,15 @@ def goes_on_with(world, spec, volumes, **choices):
     assert world.volume_ids() == volumes
     world.settle(after=10)
     assert world.killed == []
-    world.order(Verb.PLAN_CONTINUE, "deploy")
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.order(CommandVerb.PLAN_CONTINUE, "deploy")
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     for name in world.core.ledger.pods:
-        assert world.order(Verb.POD_RESTART, name, force=True) == 200
+        assert world.order(CommandVerb.POD_RESTART, name, force=True) == 200
         world.settle(after=10)
         executor = world.agent_of(f"{name}-server").executors()[world.executor(f"{name}-server")]
         held = {r["disk"]["persistence"]["id"] for r in executor["resources"] if "disk" in r}
         assert held == volumes[name]
-        assert all(world.order(Verb.VOLUMES_DESTROY, id_) == 409 for id_ in held)
+        assert all(world.order(CommandVerb.VOLUMES_DESTROY, id_) == 409 for id_ in held)
     assert world.volume_ids() == volumes
     return lines
 
@@ -63,7 +63,7 @@ def test_volumes_without_the_label_stay_with_their_instances(spec, replaced, sto
     if replaced == "by a later release":
         world.as_of_0_1_0()
     if replaced != "never":
-        world.order(Verb.MAINTENANCE_START, world.pod("db-0").reservation.hostname)
+        world.order(CommandVerb.MAINTENANCE_START, world.pod("db-0").reservation.hostname)
         world.replace("db-0")
     if replaced != "by a later release":
         world.as_of_0_1_0()
@@ -139,7 +139,7 @@ def test_a_missing_label_is_not_taken_for_another_definition(spec, tmp_path):
     world.as_of_0_1_0()
     rebuilt(world, spec)
     world.settle(after=60)
-    assert (world.launched, world.status()) == ([], Status.COMPLETE)
+    assert (world.launched, world.status()) == ([], PlanStatus.COMPLETE)
     lines = rebuilt(world, read(tmp_path, SVC_YML.replace("min-ready-secs: 0", "")))
     assert any(
         "does not tell whether this svc.yml has launched db-0, db-1" in line for line in lines
@@ -317,7 +317,7 @@ def test_a_stopped_instance_does_not_start_with_another_definition_by_itself(spe
 
 def test_a_paused_instance_that_is_down_stays_paused(spec):
     world = deployed(spec)
-    assert world.order(Verb.POD_PAUSE, "db-0") == 200
+    assert world.order(CommandVerb.POD_PAUSE, "db-0") == 200
     world.settle()
     world.stop("db-0")
     rebuilt(world, spec)
@@ -394,12 +394,12 @@ def test_an_instance_whose_restore_broke_off_can_be_started_empty(tmp_path):
     world = deployed(spec, agents=1)
     ids = iter(["left"])
     source = BackupSource("copy", "snapshot")
-    begin_with(world.core.ledger, world.pod("db-0"), source, ids.__next__, world.now)
+    begin_restore(world.core.ledger, world.pod("db-0"), source, ids.__next__, world.now)
     world.until(lambda: world.running() == {"db-0-backup-copy"})
     world.stop("db-0")
     rebuilt(world, spec, lost=["db-0"])
     left = world.core.ledger.retired.values()
-    assert sorted(is_half_restored(each.former) for each in left) == [False, True]
+    assert sorted(is_half_restored(each.former_record) for each in left) == [False, True]
 
 
 def test_ports_that_mesos_has_forgotten_keep_to_svc_yml_and_are_told(tmp_path):
@@ -421,5 +421,5 @@ def test_records_that_call_a_held_volume_retired_do_not_let_it_be_destroyed(spec
     ledger.put_pod(replace(pod, reservation=replace(pod.reservation, volumes=())))
     left = replace(pod.reservation, resource_id=volume.resource_id)
     ledger.put_retired(Retired("left", Pod("db", 0, reservation=left), FOUND, 0.0))
-    assert world.order(Verb.VOLUMES_DESTROY, volume.id) == 409
-    assert ledger.intents == {}
+    assert world.order(CommandVerb.VOLUMES_DESTROY, volume.id) == 409
+    assert ledger.destroy_intents == {}

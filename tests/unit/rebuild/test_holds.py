@@ -6,9 +6,9 @@ import pytest
 
 from holdfast.core.conditions.plans import of_plans
 from holdfast.core.events import StorageAnswered
-from holdfast.core.orders import Verb
-from holdfast.core.records.backups_in_use import why_spared
-from holdfast.core.records.overrides import AFTER_REBUILD, overrides_to_json
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.backups_in_use import why_removal_forbidden
+from holdfast.core.records.overrides import AFTER_REBUILD_MESSAGE, overrides_to_json
 from holdfast.releases import REQUIRES
 from tests.unit.core.drills.test_schedule import next_of, scheduled
 from tests.unit.core.replicated.with_storage import REPLICATED, WithStorage
@@ -31,9 +31,9 @@ def warnings(world):
 
 
 def resume(world):
-    assert world.order(Verb.PLAN_CONTINUE, "recovery") == 200
+    assert world.order(CommandVerb.PLAN_CONTINUE, "recovery") == 200
     assert not warnings(world)
-    assert REQUIRES not in overrides_to_json(world.core.ledger.orders["recovery"])
+    assert REQUIRES not in overrides_to_json(world.core.ledger.plan_overrides["recovery"])
 
 
 def test_a_service_without_such_work_gets_no_warning(spec):
@@ -42,11 +42,11 @@ def test_a_service_without_such_work_gets_no_warning(spec):
 
 def test_scheduled_drills_wait(spec):
     world = after_rebuild(spec)
-    view = replace(scheduled(), orders=world.core.ledger.orders)
-    assert next_of(view) == AFTER_REBUILD
+    view = replace(scheduled(), plan_overrides=world.core.ledger.plan_overrides)
+    assert next_of(view) == AFTER_REBUILD_MESSAGE
     assert any("scheduled drills" in each.text for each in of_plans(view, ()))
     resume(world)
-    assert next_of(replace(view, orders=world.core.ledger.orders)) == "kill-task"
+    assert next_of(replace(view, plan_overrides=world.core.ledger.plan_overrides)) == "kill-task"
 
 
 def test_tasks_restart_but_no_instance_is_replaced(tmp_path):
@@ -64,10 +64,10 @@ def test_tasks_restart_but_no_instance_is_replaced(tmp_path):
 def test_backups_remove_nothing(tmp_path):
     spec = read(tmp_path, SVC_YML + BACKUP)
     world, (_, backup) = after_rebuild(spec), spec.backups["backup-nightly"]
-    assert why_spared(world.core.ledger, "db-0", backup) == AFTER_REBUILD
+    assert why_removal_forbidden(world.core.ledger, "db-0", backup) == AFTER_REBUILD_MESSAGE
     assert "the removal of old backups" in warnings(world)
     resume(world)
-    assert not why_spared(world.core.ledger, "db-0", backup)
+    assert not why_removal_forbidden(world.core.ledger, "db-0", backup)
 
 
 class SlowStorage(WithStorage, Watched):
@@ -87,16 +87,16 @@ def test_an_instance_that_is_added_before_the_storage_answers_starts_empty(tmp_p
     two, one = read(tmp_path, text), read(tmp_path, text.replace("count: 2", "count: 1"))
     world = SlowStorage(two, 3)
     world.until(lambda: len(world.running()) == 2)
-    (removed,) = world.settle().pod("node-1").replicated
+    (removed,) = world.settle().pod("node-1").replicated_volume_ids
     world.start(one)
     world.until(lambda: "node-1" not in world.core.ledger.pods)
     world.settle().is_silent = True
     rebuilt(world, one)
     if is_resumed:
-        assert world.order(Verb.PLAN_CONTINUE, "recovery") == 200
+        assert world.order(CommandVerb.PLAN_CONTINUE, "recovery") == 200
     world.is_silent = False
     world.start(two)
     world.until(lambda: "node-1-server" in world.running())
-    assert removed not in world.pod("node-1").replicated
+    assert removed not in world.pod("node-1").replicated_volume_ids
     assert not world.core.ledger.replicated.volumes[removed].destroy
-    assert not world.core.ledger.orders["recovery"].rebuilt_counts
+    assert not world.core.ledger.plan_overrides["recovery"].rebuilt_counts

@@ -73,7 +73,7 @@ def test_each_service_gets_its_definition_and_its_own_instances(services, worlds
     for world in worlds:
         own = view.services[world.name]
         assert own.pods["db-0"].reservation == unstamped(world.pod("db-0").reservation)
-        assert own.target_id == world.core.ledger.deployed
+        assert own.target_id == world.core.ledger.deployed_config_id
         assert len(own.retired) == len(world.core.ledger.retired)
 
 

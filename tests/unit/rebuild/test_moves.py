@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core.orders import Verb
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.core.records.causes import CauseCode
 from holdfast.rebuild.choices import CannotRebuild
 from tests.unit.core.moves.copying import copying, move_of, moved
@@ -29,7 +29,7 @@ def test_during_a_move_the_copy_ends_and_cannot_be_restored(spec):
     assert left.reason.code is CauseCode.HALF_COPY
     world.settle()
     assert world.running() == running
-    assert world.order(Verb.VOLUMES_RESTORE, half, force=True) == 409
+    assert world.order(CommandVerb.VOLUMES_RESTORE, half, force=True) == 409
 
 
 def test_a_half_copy_does_not_stand_in_for_a_source_that_is_away(spec):

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.orders import Verb
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.core.records.encode import pod_to_json
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.pods import Pod, Predecessor
 from holdfast.mesos.messages import TaskState
 from holdfast.rebuild.choices import CannotRebuild
@@ -48,8 +48,8 @@ def test_a_volume_that_a_rebuild_has_found_returns_as_it_is(spec):
     rebuilt(world, spec)
     world.settle().end("db-0-helper")
     world.end("db-0-server")
-    assert world.order(Verb.VOLUMES_RESTORE, volume.id, force=True) == 200
-    assert world.pod("db-0").hook is None
+    assert world.order(CommandVerb.VOLUMES_RESTORE, volume.id, force=True) == 200
+    assert world.pod("db-0").pending_hook is None
     assert_serves_unprepared(world)
     assert [each.id for each in world.volumes("db-0")] == [volume.id]
 
@@ -57,7 +57,7 @@ def test_a_volume_that_a_rebuild_has_found_returns_as_it_is(spec):
 def test_a_return_that_an_earlier_release_has_stored_is_corrected(spec):
     world = deployed(spec)
     held = replace(world.pod("db-0").reservation, used=True)
-    pod = Pod("db", 0, held, hook="replace", replaced=Predecessor("ip", "host"))
+    pod = Pod("db", 0, held, pending_hook="replace", predecessor=Predecessor("ip", "host"))
     world.store.commit([(record_path("db", "pods/db-0"), pod_to_json(pod))])
     world.stop("db-0")
     continue_with(world, spec, world.store.load())
@@ -69,9 +69,9 @@ def test_a_task_that_was_skipped_does_not_return_after_a_rebuild(spec):
     world.behaviour["format"] = FAILS
     for name in ("db-0", "db-1"):
         world.settle().order(
-            Verb.PLAN_FORCE_COMPLETE, "deploy", phase="db", step=f"{name}:[format]"
+            CommandVerb.PLAN_FORCE_COMPLETE, "deploy", phase="db", step=f"{name}:[format]"
         )
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert any(line.startswith("format of db-0 will not run") for line in rebuilt(world, spec))
     assert world.settle().names_launched() == []
 
@@ -80,7 +80,7 @@ def test_a_task_that_was_skipped_does_not_return_after_a_rebuild(spec):
 def test_outdated_records_do_not_prepare_again(spec, way):
     world, copy = formatting(spec)
     world.end("db-0-format", TaskState.FINISHED)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     if way == "--restore-records":
         world.stop("db-0")
         copy, (note,) = checked_copy(copy, world.told())
@@ -108,7 +108,7 @@ def test_a_copy_from_before_a_return_to_a_retired_volume_is_refused(spec):
     assert checked_copy(copy, world.told())[1] == []
     world.end("db-0-helper")
     world.end("db-0-server")
-    assert world.order(Verb.VOLUMES_RESTORE, volume.id, force=True) == 200
+    assert world.order(CommandVerb.VOLUMES_RESTORE, volume.id, force=True) == 200
     world.settle(30).stop("db-0")
     with pytest.raises(CannotRebuild, match=r"db-0 of db has returned.*--rebuild"):
         checked_copy(copy, world.told())

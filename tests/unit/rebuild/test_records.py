@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.core.orders import Verb
-from holdfast.core.records.plan import Status
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.pods import Pod
 from holdfast.rebuild.choices import CannotRebuild, Choices
 from holdfast.rebuild.cluster import parse_cluster
@@ -18,7 +18,7 @@ from tests.unstamped import unstamped
 
 def timeless(pod: Pod) -> Pod:
     """The record without what Mesos does not know, or only nearly."""
-    tasks = tuple(replace(task, since=0.0, launched=0.0, last_status="") for task in pod.tasks)
+    tasks = tuple(replace(task, since=0.0, launched_at=0.0, last_status="") for task in pod.tasks)
     return unstamped(replace(pod, tasks=tasks))
 
 
@@ -28,13 +28,13 @@ def test_they_are_those_that_were_lost(spec: ServiceSpec) -> None:
     rebuilt(world, spec)
     assert {name: timeless(pod) for name, pod in world.core.ledger.pods.items()} == before
     world.settle(after=60)
-    assert (world.launched, world.killed, world.status()) == ([], [], Status.COMPLETE)
+    assert (world.launched, world.killed, world.status()) == ([], [], PlanStatus.COMPLETE)
 
 
 def test_a_volume_that_was_left_behind_is_kept(spec: ServiceSpec) -> None:
     world = deployed(spec)
     (before,) = world.volumes("db-0")
-    assert world.order(Verb.POD_REPLACE, "db-0", force=True) == 200
+    assert world.order(CommandVerb.POD_REPLACE, "db-0", force=True) == 200
     world.settle(rounds=30)
     assert world.volumes("db-0") != (before,)
     lines = rebuilt(world, spec)
@@ -74,8 +74,8 @@ def test_another_definition_restarts_nothing_until_an_operator_says_so(
     assert any("holdfast plan resume deploy" in line for line in lines)
     world.settle(after=60)
     assert (world.launched, world.killed) == ([], [])
-    assert world.order(Verb.PLAN_CONTINUE, "deploy") == 200
-    world.until(lambda: world.status() is Status.COMPLETE)
+    assert world.order(CommandVerb.PLAN_CONTINUE, "deploy") == 200
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert sorted(world.names_launched()) == sorted(
         f"db-{index}-{task}" for index in (0, 1) for task in ("server", "helper")
     )
@@ -83,7 +83,7 @@ def test_another_definition_restarts_nothing_until_an_operator_says_so(
 
 def test_paused_tasks_stay_paused(spec: ServiceSpec) -> None:
     world = deployed(spec)
-    assert world.order(Verb.POD_PAUSE, "db-0") == 200
+    assert world.order(CommandVerb.POD_PAUSE, "db-0") == 200
     world.settle()
     assert world.task("db-0", "server").paused
     rebuilt(world, spec)

@@ -7,7 +7,7 @@ import pytest
 
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.load import open_services
-from holdfast.core.records.framework_ids import FRAMEWORK_IDS, FRAMEWORK_PATH
+from holdfast.core.records.framework_ids import FRAMEWORK_IDS_CODEC, FRAMEWORK_PATH
 from holdfast.daemon.service_folders import read_services
 from holdfast.rebuild.choices import CannotRebuild, Choices
 from holdfast.rebuild.cluster import parse_cluster
@@ -27,7 +27,7 @@ def made_again(capture, folder, stopped):
         agents = tuple(replace(agent, in_use=frozenset()) for agent in cluster.agents)
         cluster = replace(cluster, agents=agents, tasks=(), ended=(), executors=())
     records = converted(capture.records, capture.about["format"])
-    ids = FRAMEWORK_IDS.from_json(records[FRAMEWORK_PATH])
+    ids = FRAMEWORK_IDS_CODEC.from_json(records[FRAMEWORK_PATH])
     framework = Framework("data", "root", "data-principal", "zk:2181")
     only = load(capture.folder / "svc.yml", {}) if capture.kind == "single" else None
     lost = {
@@ -76,5 +76,5 @@ def test_without_any_task_only_volumes_of_0_1_0_on_one_agent_need_the_operator(c
         replaced = (each.pods["node-1"] for each in lost.values() if "node-1" in each.pods)
         used = [pod.reservation.volumes[0].id for pod in replaced]
     for name, made in make(Choices(used=used)).services.items():
-        assert made.ledger.index.volumes == lost[name].index.volumes
+        assert made.ledger.index.instance_by_volume == lost[name].index.instance_by_volume
         assert retired(made.ledger) == retired(lost[name])

@@ -8,14 +8,14 @@ from holdfast.agent.backup.rules.work import Mode
 from holdfast.api.routes.health import health
 from holdfast.api.routes.volume_list import volumes_body
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.backups.way_back import failing_restore
-from holdfast.core.instances.data_loss import loss_of
-from holdfast.core.instances.replace import BY_ORDER, what_is_kept
+from holdfast.core import operator_commands as od
+from holdfast.core.backups.failing_restores import failing_restore
+from holdfast.core.instances.data_loss import loss_by_replacement
+from holdfast.core.instances.replace import REPLACED_BY_OPERATOR, describe_kept_volumes
 from holdfast.core.launch.backup import work_of
 from holdfast.core.progress.last_copy import last_copies
 from holdfast.core.records.half_restored import RESTORE_LABEL, source_from_text
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.pods import Retired
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign, Signs
@@ -77,7 +77,7 @@ def test_an_instance_that_has_not_served_since_a_rebuild_can_be_restored():
     world.behaviour["server"] = (TaskState.FAILED,)
     rebuilt(world, spec)
     world.settle(10)
-    assert world.pod("db-0").deployed is None
+    assert world.pod("db-0").deployed_config_id is None
     assert restore_backup(world, force=True) == 200, world.answer
     del world.behaviour["server"]
     world.forget()
@@ -105,8 +105,8 @@ def assert_restores_and_then_serves(world):
     assert world.running() == {SERVER}
     assert not {ENV_RESTORES, ENV_MADE_FOR} & launch_of(world, SERVER).environment.keys()
     assert "db-0-format" not in world.names_launched()
-    assert world.pod("db-0").replaced is None
-    assert world.status() is Status.COMPLETE
+    assert world.pod("db-0").predecessor is None
+    assert world.status() is PlanStatus.COMPLETE
 
 
 def half_restored(world):
@@ -148,13 +148,13 @@ def test_a_marked_volume_that_has_served_is_kept_and_not_offered():
     finish(world)
     (marked,) = world.volume_ids()["db-0"]
     world.forget()
-    assert world.order(od.Verb.POD_RESTART, "db-0") == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-0") == 200
     refuse(world, json.dumps(MARK))
     assert_restores_and_then_serves(world)
     assert world.volume_ids()["retired"] == {marked, former["db-0"]}
     assert half_restored(world) == {marked}
     assert marked in last_copies(world.core.view(world.now))
-    assert world.order(od.Verb.VOLUMES_RESTORE, marked, force=True) == 409
+    assert world.order(od.CommandVerb.VOLUMES_RESTORE, marked, force=True) == 409
 
 
 @pytest.mark.parametrize("way", ["backup", "former", "unmarked", "empty"])
@@ -171,9 +171,9 @@ def test_without_a_known_backup_it_waits_and_each_way_out_works(way):
         assert_restores_and_then_serves(world)
         return
     verb, target = {
-        "former": (od.Verb.VOLUMES_RESTORE, former),
-        "unmarked": (od.Verb.POD_RESTART, "db-0"),
-        "empty": (od.Verb.POD_REPLACE, "db-0"),
+        "former": (od.CommandVerb.VOLUMES_RESTORE, former),
+        "unmarked": (od.CommandVerb.POD_RESTART, "db-0"),
+        "empty": (od.CommandVerb.POD_REPLACE, "db-0"),
     }[way]
     assert world.order(verb, target) == 200
     world.settle(30)
@@ -219,7 +219,7 @@ def test_the_others_wait_for_the_first_and_can_return_together():
     assert {each.pod for each in world.core.ledger.retired.values()} == former.keys()
     finish(world)
     assert world.running() == {f"db-{index}-server" for index in range(3)}
-    world.step(command_for(od.Verb.VOLUMES_RESTORE, former["db-1"], id="back"))
+    world.step(command_for(od.CommandVerb.VOLUMES_RESTORE, former["db-1"], id="back"))
     world.settle(40)
     assert {name: world.volumes(name)[0].id for name in former} == former
 
@@ -238,8 +238,8 @@ def test_each_of_several_gets_its_own_backup_again():
 def test_a_half_restored_volume_is_no_copy_and_no_former_data():
     world, _, _ = restoring()
     view, (half,) = world.core.view(world.now), world.volume_ids()["db-0"]
-    assert loss_of(view.service, view.pods, (), view.away, "db-0") is None
-    left = Retired("left", world.pod("db-0"), BY_ORDER, world.now)
-    kept = what_is_kept(world.core.ledger, left.former, left.reason)
+    assert loss_by_replacement(view.service, view.pods, (), view.unreachable_agents, "db-0") is None
+    left = Retired("left", world.pod("db-0"), REPLACED_BY_OPERATOR, world.now)
+    kept = describe_kept_volumes(world.core.ledger, left.former_record, left.reason)
     assert f"volumes destroy {half}" in kept
     assert "volumes restore" not in kept

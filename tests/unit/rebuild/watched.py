@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Any
 
 from holdfast.core.events import Event, OffersReceived
-from holdfast.core.orders import Verb
-from holdfast.core.records.plan import Status
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.plan import PlanStatus
 from holdfast.mesos.messages import TaskState
 from holdfast.rebuild.choices import Choices
 from holdfast.rebuild.cluster import Cluster, parse_cluster
@@ -88,7 +88,7 @@ class Watched(World):
         return self.agents[held.agent_id]
 
     def replace(self, pod: str) -> None:
-        assert self.order(Verb.POD_REPLACE, pod, force=True, empty=(pod,)) == 200
+        assert self.order(CommandVerb.POD_REPLACE, pod, force=True, empty=(pod,)) == 200
         self.settle(rounds=30)
 
     def volume_ids(self) -> dict[str, set[str]]:
@@ -183,7 +183,7 @@ def read(folder: Path, text: str) -> ServiceSpec:
 def deployed(spec: ServiceSpec, agents: int = 3) -> Watched:
     world = Watched(spec, agents)
     world.behaviour["format"] = ENDS
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     world.settle()
     return world
 

@@ -183,7 +183,7 @@ def test_what_is_no_authority(own: Authority) -> None:
 def test_an_authority_is_trusted_only_until_its_root_expires():
     root = authority.create("old", NOW - authority.LIFETIME + datetime.timedelta(days=10))
     signer = authority.from_pem(*intermediate(root), "ca.pem").signer
-    assert signer.above == ("CN=old certificate authority", root.signer.ends)
+    assert signer.earlier_expiring_issuer == ("CN=old certificate authority", root.signer.ends)
     assert signer.trusted_until == signer.ends - 20 * 86400
 
 
@@ -191,4 +191,4 @@ def test_an_expired_root_that_signs_nothing_does_not_count(own):
     chain, key = intermediate(own)
     former = authority.to_pem(authority.create("former", NOW - 11 * YEAR).chain[0])
     signer = authority.from_pem(chain + former, key, "ca.pem").signer
-    assert (signer.above, signer.trusted_until) == (None, signer.ends)
+    assert (signer.earlier_expiring_issuer, signer.trusted_until) == (None, signer.ends)

@@ -11,7 +11,7 @@ import pytest
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework.scheduler import FrameworkScheduler
-from holdfast.core.launch.secrets import Needs
+from holdfast.core.launch.secrets import SecretNeeds
 from holdfast.core.shortage import PodSecrets, Shortage
 from holdfast.engine.loop import Engine
 from holdfast.mesos.channel import CallOutcome, CallResult
@@ -106,7 +106,7 @@ def test_of_many_services_only_those_that_are_named_use_a_repository() -> None:
 
 def test_what_is_short(tmp_path: Path) -> None:
     one, both = (PodSecrets(tuple(SecretSpec(n, n) for n in names), False) for names in ("a", "ab"))
-    needs = Needs(frozenset({one, both}), True)
+    needs = SecretNeeds(frozenset({one, both}), True)
     (tmp_path / "a").touch()
     found = Delivery(SecretStore(tmp_path, {}), None).shortage(needs, 0.0)
     assert set(found.secrets) == {both}
@@ -124,7 +124,7 @@ def test_what_is_short(tmp_path: Path) -> None:
 
 def test_not_valid_yet() -> None:
     early = Delivery(None, authority.create("demo", NOW), lambda: NOW - authority.LIFETIME)
-    found = early.shortage(Needs(certificates=True), 0.0).certificates
+    found = early.shortage(SecretNeeds(certificates=True), 0.0).certificates
     assert "is not valid before 2029-12-31 00:00 UTC" in found
 
 
@@ -157,8 +157,8 @@ def test_a_value_is_looked_at_as_it_is_used(
     (tmp_path / "a").write_bytes(value)
     delivery = Delivery(SecretStore(tmp_path, {}), None)
     pod = PodSecrets((wanted,), image)
-    needs = Needs(frozenset({pod}))
-    task = TaskLaunch("run", {}, secrets=pod.handed(), container={} if image else None)
+    needs = SecretNeeds(frozenset({pod}))
+    task = TaskLaunch("run", {}, secrets=pod.for_executor(), container={} if image else None)
     found = delivery.shortage(needs, 0.0).secrets.get(pod, "")
     assert fault in found
     assert bool(found) == bool(fault)
@@ -174,7 +174,7 @@ def test_a_value_is_looked_at_as_it_is_used(
 def test_the_variables_of_a_pod_together(tmp_path: Path) -> None:
     (tmp_path / "a").write_bytes(b"x" * 130_000)
     pod = PodSecrets(tuple(replace(VARIABLE, env_key=f"A{n}") for n in range(8)), False)
-    found = Delivery(SecretStore(tmp_path, {}), None).shortage(Needs(frozenset({pod})), 0.0)
+    found = Delivery(SecretStore(tmp_path, {}), None).shortage(SecretNeeds(frozenset({pod})), 0.0)
     assert "the variables of one pod have 1040016 bytes" in found.secrets[pod]
 
 
@@ -183,7 +183,10 @@ def test_what_has_not_changed_is_not_read_again(
 ) -> None:
     (tmp_path / "a").write_bytes(b"a\0b")
     store = SecretStore(tmp_path, {})
-    delivery, needs = Delivery(store, None), Needs(frozenset({PodSecrets((VARIABLE,), False)}))
+    delivery, needs = (
+        Delivery(store, None),
+        SecretNeeds(frozenset({PodSecrets((VARIABLE,), False)})),
+    )
     before = delivery.shortage(needs, 0.0)
     assert before.secrets
     with monkeypatch.context() as patch:
@@ -211,7 +214,7 @@ class SameLaunch:
         return ()
 
     def view(self, now: float) -> Any:
-        return type("View", (), {"definitions": 1, "services": {}, "hosted": {}})()
+        return type("View", (), {"definitions_token": 1, "services": {}, "hosted": {}})()
 
 
 class Link(MadeUpMaster):

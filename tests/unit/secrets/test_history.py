@@ -1,6 +1,6 @@
 """Which value of a secret a launch got."""
 
-from holdfast.core.shortage import number_at
+from holdfast.core.shortage import secret_version_at
 from holdfast.secrets.history import MOST_VERSIONS, History
 from holdfast.secrets.store import SecretStore
 
@@ -15,7 +15,7 @@ def test_launches_are_known_from_when_the_file_was_written(tmp_path):
         file.write_text(value)
         history.look(["a"], written + seconds)
     before, first, second, again = (
-        number_at(history.changed["a"], written + seconds) for seconds in (-1, 1, 200, 301)
+        secret_version_at(history.changed["a"], written + seconds) for seconds in (-1, 1, 200, 301)
     )
     assert before is None
     assert None is not first == again != second
@@ -27,4 +27,4 @@ def test_a_secret_that_changes_all_the_time_takes_bounded_memory(tmp_path):
         (tmp_path / "a").write_text(str(number))
         history.look(["a"], number)
     assert len(history.changed["a"]) == MOST_VERSIONS
-    assert number_at(history.changed["a"], 2) is None
+    assert secret_version_at(history.changed["a"], 2) is None

@@ -196,7 +196,7 @@ def test_a_value_that_changes_just_before_a_launch_makes_no_key(keeper):
         keeper.key("v2:disk")
     keeper.secret.write_bytes(VALUE)
     keys = keeper.cycle()
-    assert not keys.why_no_new("disk")
+    assert not keys.why_no_new_key("disk")
     assert [(bool(k.identifier), k.missing) for k in keys.known.values()] == [(True, "")] * 2
 
 

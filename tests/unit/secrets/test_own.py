@@ -9,8 +9,8 @@ import pytest
 from cryptography import x509
 from cryptography.x509 import verification
 
-from holdfast.core.launch.secrets import Needs
-from holdfast.core.shortage import Stage
+from holdfast.core.launch.secrets import SecretNeeds
+from holdfast.core.shortage import RotationStage
 from holdfast.secrets import forms
 from holdfast.secrets.authority import AuthorityError
 from holdfast.secrets.delivery import Delivery
@@ -64,7 +64,12 @@ def test_tasks_of_neighbouring_steps_trust_each_other(steps: list[OwnAuthority])
 
 def test_each_step_is_another_signer(steps: list[OwnAuthority]) -> None:
     stages = [own.in_force.signer.stage for own in steps]
-    assert stages == [Stage.ALONE, Stage.COMING, Stage.FORMER, Stage.ALONE]
+    assert stages == [
+        RotationStage.ALONE,
+        RotationStage.COMING,
+        RotationStage.FORMER,
+        RotationStage.ALONE,
+    ]
     assert len({own.in_force.signer.id for own in steps}) == 4
     assert steps[1].signs == steps[0].signs
     assert steps[2].signs == steps[3].signs == steps[1].coming
@@ -93,7 +98,7 @@ def test_what_is_damaged_or_of_another_key_is_told(steps: list[OwnAuthority]) ->
 
 def test_it_is_stored_before_it_is_used_and_once_only(steps: list[OwnAuthority]) -> None:
     delivery = Delivery(None, steps[0], lambda: NOW)
-    needs = Needs(frozenset(), True)
+    needs = SecretNeeds(frozenset(), True)
     first = delivery.shortage(needs, 0.0).signer
     assert first is not None
 
@@ -109,6 +114,6 @@ def test_it_is_stored_before_it_is_used_and_once_only(steps: list[OwnAuthority])
     assert len(stored) == 1
     second = delivery.shortage(needs, 0.0).signer
     assert second is not None
-    assert second.stage is Stage.COMING
+    assert second.stage is RotationStage.COMING
     again, _ = OwnAuthority.from_record("demo", stored[0], [KEY])
     assert again.in_force.signer == second

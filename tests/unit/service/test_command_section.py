@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core.launch.entry import entry_of
-from holdfast.core.launch.executor_release import required_by
+from holdfast.core.launch.executor_release import features_required_by
 from holdfast.service.differences import differences
 from holdfast.service.encode import from_json, to_json
 from holdfast.service.model.images import ImageConfig, ImagePin
@@ -26,7 +26,7 @@ def test_earlier_releases_refuse_what_they_would_misread(keys):
     service = model(text(keys))
     assert to_json(service)["requires"] == ["docker-images"]
     assert from_json(to_json(service)) == service
-    assert "entry" in required_by(service.pod("db"), service.pod("db").task("t"))
+    assert "entry" in features_required_by(service.pod("db"), service.pod("db").task("t"))
 
 
 def test_a_cmd_alone_is_launched_as_before():

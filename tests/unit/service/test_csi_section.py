@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core.launch.containers import foreign_volumes
-from holdfast.core.offers.agent_features import cannot, needs
+from holdfast.core.offers.agent_features import agent_needs, unsupported_refusal
 from holdfast.mesos.messages import AgentFeatures
 from holdfast.service.advice import advice
 from holdfast.service.encode import to_json
@@ -99,8 +99,11 @@ def test_a_password_gets_a_warning_and_is_not_shown():
 
 
 def test_agents_need_the_isolator_of_csi_and_no_other():
-    wanted, isolators = needs(read().pods[0]), frozenset({"filesystem/linux", "docker/volume"})
+    wanted, isolators = (
+        agent_needs(read().pods[0]),
+        frozenset({"filesystem/linux", "docker/volume"}),
+    )
     agent = AgentFeatures("linux", isolators, frozenset(), False, (1, 11, 0))
-    assert "volume/csi --csi_plugin_config_dir=" in cannot(wanted, agent).detail
+    assert "volume/csi --csi_plugin_config_dir=" in unsupported_refusal(wanted, agent).detail
     able = replace(agent, isolation=frozenset({"filesystem/linux", "volume/csi"}))
-    assert cannot(wanted, able) is None
+    assert unsupported_refusal(wanted, able) is None

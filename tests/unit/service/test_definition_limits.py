@@ -9,7 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from holdfast.core.placement.constraints import first_refusal
-from holdfast.core.records.index import Peers
+from holdfast.core.records.index import PeerLocations
 from holdfast.inputs.problems import Problem
 from holdfast.service.load import read_definition
 from holdfast.service.model import Constraint, Operator
@@ -179,7 +179,7 @@ def test_a_pattern_that_can_be_tried_in_many_ways_holds_no_offer_up() -> None:
     place = at(hostname="a" * 60)
     with soon():
         for operator in (Operator.LIKE, Operator.UNLIKE):
-            first_refusal([Constraint("hostname", operator, "(a|a)*b")], place, Peers())
+            first_refusal([Constraint("hostname", operator, "(a|a)*b")], place, PeerLocations())
 
 
 def test_validate_reads_neither_devices_nor_without_end(tmp_path: Path) -> None:

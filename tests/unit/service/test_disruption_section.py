@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core.records.addresses import values
+from holdfast.core.records.addresses import address_variables
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.disruption_section import is_known, place_variables
 from holdfast.service.task_env import USUAL_DOMAINS
@@ -60,7 +60,7 @@ def test_faults(check: str, path: str, message: str) -> None:
 def test_the_variables_that_are_accepted_are_those_there_are() -> None:
     spec = build(task("node", volumes=DATA), count=2)
     world = deployed(spec, agents=2)
-    known = values(spec, world.core.ledger.pods, USUAL_DOMAINS)
+    known = address_variables(spec, world.core.ledger.pods, USUAL_DOMAINS)
     accepted = place_variables(spec.pods)
     assert {name for name in known if not is_known(name, accepted)} == set()
     names = {name.replace("*", str(index)) for name in accepted for index in range(2)}

@@ -6,7 +6,7 @@ import pytest
 from click.testing import CliRunner
 
 from holdfast.core.records.load import open_ledger
-from holdfast.core.updates.update import order_refused
+from holdfast.core.updates.update import update_command_refusals
 from holdfast.daemon.own_definition import OwnDefinition
 from holdfast.daemon.settings import read_settings
 from holdfast.service import expansion
@@ -113,6 +113,6 @@ def test_a_single_scheduler_starts_with_it_but_refuses_it_from_its_api(tmp_path)
     file.write_text(backups(10))
     assert OwnDefinition(file, {}, read_settings({}), print).service.name == "x"
     large, small = spec(backups(10)), open_ledger({}, spec(backups(1)))
-    (problem,) = order_refused(small, large, DEFAULT_POLICY)
+    (problem,) = update_command_refusals(small, large, DEFAULT_POLICY)
     assert "makes 210000 steps" in problem.message
-    assert order_refused(open_ledger({}, spec(backups(11))), large, DEFAULT_POLICY) == ()
+    assert update_command_refusals(open_ledger({}, spec(backups(11))), large, DEFAULT_POLICY) == ()

@@ -3,7 +3,7 @@
 import pytest
 
 from holdfast.core.launch.entry import entry_of
-from holdfast.core.launch.executor_release import required_by
+from holdfast.core.launch.executor_release import features_required_by
 from holdfast.service.changes import refusals
 from holdfast.service.differences import differences
 from holdfast.service.encode import to_json
@@ -70,7 +70,7 @@ def test_only_the_key_needs_a_new_format_and_a_new_executor():
     for spec, is_new in ((plain, False), (named, True)):
         (pod,) = spec.pods
         assert ("hostname" in to_json(spec).get("requires", ())) == is_new
-        assert ("hostname" in required_by(pod, pod.tasks[0])) == is_new
+        assert ("hostname" in features_required_by(pod, pod.tasks[0])) == is_new
         assert (entry_of(pod, pod.tasks[0]) is not None) == is_new
 
 

@@ -4,7 +4,7 @@ import pytest
 
 from holdfast.agent.backup.mounts import mounts_of
 from holdfast.core.launch.containers import task_container
-from holdfast.core.launch.mounts import left_to_backup
+from holdfast.core.launch.mounts import without_absolute_mounts
 from holdfast.service.admission.rules import value_at
 from holdfast.service.advice import advice
 from holdfast.service.changes import refusals
@@ -146,6 +146,6 @@ def test_the_container_of_a_backup_has_no_live_external_volume_at_its_path():
     """Also in a definition of an earlier release, whose test restores could write to it."""
     (pod,) = service(EXTERNAL % "/a", "cmd: run").pods
     container = task_container("db", pod, 0, pod.tasks[0])
-    launch = left_to_backup(TaskLaunch("", {}, container=container))
+    launch = without_absolute_mounts(TaskLaunch("", {}, container=container))
     (volume,), (mount,) = launch.container["volumes"], mounts_of(launch.environment)
     assert volume["container_path"] == mount.source != mount.target == "/a"

@@ -3,7 +3,7 @@
 import pytest
 
 from holdfast.core.launch.containers import executor_container
-from holdfast.core.launch.executor_release import required_by
+from holdfast.core.launch.executor_release import features_required_by
 from holdfast.core.launch.ports import port_checks
 from holdfast.core.launch.task_info import discovery
 from holdfast.core.records.reservations import Port
@@ -40,7 +40,7 @@ def test_checks_use_the_side_of_the_container_and_clients_that_of_the_agent():
         ("health", "tcp", 53, "", ()),
         ("readiness", "http", 80, "/", ((200, 200), (401, 403))),
     ]
-    assert "port-checks" in required_by(pod, task)
+    assert "port-checks" in features_required_by(pod, task)
     held = [Port("server", *each) for each in NUMBERS.items()]
     (network,) = executor_container("data", pod, 0, held)["network_infos"]
     forwarded = [(4000, 80, "tcp"), (31000, 53, "tcp"), (31000, 53, "udp")]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core.tasks.missing import with_remedy
+from holdfast.core.tasks.missing_programs import with_remedy
 from holdfast.inputs.problems import InputError
 from holdfast.runtimes.folder import read_runtimes
 from holdfast.service.changes import executor_changed

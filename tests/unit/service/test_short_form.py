@@ -73,4 +73,4 @@ def test_an_ignored_number_of_replicas_does_not_become_one_instance():
 def test_one_of_many_services_gets_the_frameworks_user_if_root_is_forbidden(allowed, top, user):
     framework = Framework("many", "app", "principal", "zk:2181", task_users=allowed)
     service = hosted("tasks: {a: {cmd: run, cpus: 1}}", top=top)
-    assert framework.service(service).user == user
+    assert framework.parse_hosted_service(service).user == user

@@ -11,7 +11,7 @@ import pytest
 
 from holdfast import releases
 from holdfast.core.records.load import BadRecord, open_ledger
-from holdfast.core.records.starts import SchedulerStart, start_from_json, start_to_json
+from holdfast.core.records.scheduler_starts import SchedulerStart, start_from_json, start_to_json
 from holdfast.ready_made import FILE, SERVICES
 from holdfast.service.encode import UnknownSetting, config_id, from_json, to_json, with_all_keys
 from holdfast.service.load import load

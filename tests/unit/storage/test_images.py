@@ -9,9 +9,9 @@ from holdfast.agent.ceph.rules import requests as ask
 from holdfast.agent.ceph.rules.faults import StorageError
 from holdfast.agent.ceph.rules.fence import change_claim
 from holdfast.agent.ceph.rules.state import MOST_SNAPSHOTS
-from holdfast.core.orders import Verb
-from holdfast.core.records.plan import Status
-from holdfast.core.replicated.changes import brought_up_to_date
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.plan import PlanStatus
+from holdfast.core.replicated.changes import refreshed_record
 from tests.simulation.parts.replicated.storage import Pool
 from tests.unit.core.replicated.test_instances import Stored, read
 from tests.unit.core.replicated.with_storage import REPLICATED
@@ -22,9 +22,9 @@ SCHEDULE = 'storage: fast, snapshots: {schedule: "0 * * * *", keep: 500}'
 @pytest.fixture
 def world():
     world = Stored(read(REPLICATED.replace("storage: fast", SCHEDULE)), 3)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     world.settle()
-    (world.id,) = world.pod("node-0").replicated
+    (world.id,) = world.pod("node-0").replicated_volume_ids
     world.pool, world.image = Pool(world.cluster), f"holdfast.db.{world.id}"
     return world
 
@@ -47,9 +47,11 @@ def test_at_the_limit_no_snapshot_is_added_and_the_schedule_still_removes(world)
 
     ledger = world.core.ledger
     seen = ledger.replicas.storages["fast"]
-    ledger.replicated.note_storage("fast", replace(seen, images=seen.images.set(world.id, image)))
+    ledger.replicated.set_storage_state(
+        "fast", replace(seen, images=seen.images.set(world.id, image))
+    )
     waiting = replace(ledger.replicas.volumes[world.id], take=("auto-next",))
-    after = brought_up_to_date(ledger, waiting, world.now)
+    after = refreshed_record(ledger, waiting, world.now)
     assert (after.take, after.drop) == (waiting.take, tuple(f"auto-00{n}" for n in range(5)))
-    assert world.order(Verb.VOLUMES_SNAPSHOT, "node-0", name="more") == 409
+    assert world.order(CommandVerb.VOLUMES_SNAPSHOT, "node-0", name="more") == 409
     assert "more than 510" in world.answer

@@ -32,7 +32,7 @@ from holdfast.agent.ceph.rules.faults import Fault, StorageError, error_in
 from holdfast.agent.ceph.rules.state import ImageState, PoolState, Snapshot, StorageState
 from holdfast.agent.ceph.user_client import UserClient
 from holdfast.core.effects import AskStorage
-from holdfast.core.tasks.cause import LONGEST
+from holdfast.core.tasks.cause import MAX_MESSAGE_LENGTH
 from holdfast.engine import storage_asker
 from holdfast.storage.catalog import Catalog
 
@@ -98,12 +98,12 @@ def test_the_program_refuses_in_one_line_and_unmounts_what_it_does_not_know(tmp_
 
     ours = "--volumedriver=holdfast-rbd", "--volumename=a1.7"
     done = call("mount", *ours, *(f"--volumeopts={k}={v}" for k, v in WANTED.options().items()))
-    error = error_in((OF_MESOS + done.stderr)[:LONGEST])
+    error = error_in((OF_MESOS + done.stderr)[:MAX_MESSAGE_LENGTH])
     assert (done.returncode, done.stdout, error.fault) == (1, "", Fault.AGENT)
     assert error.text.endswith("Type `holdfast storage install` there")
     (tmp_path / "KEYS").mkdir()
     (tmp_path / "KEYS/fast.keyring").write_text("[client.holdfast]\nkey = AQAAAA==\n")
-    without_ceph = error_in((OF_MESOS + call(*done.args[4:]).stderr)[:LONGEST])
+    without_ceph = error_in((OF_MESOS + call(*done.args[4:]).stderr)[:MAX_MESSAGE_LENGTH])
     assert without_ceph.fault is Fault.AGENT
     assert without_ceph.text.endswith("Install the package ceph-common there")
     assert call("unmount", *ours).returncode == 0

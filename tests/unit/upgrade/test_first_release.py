@@ -2,10 +2,10 @@
 
 import pytest
 
-from holdfast.core.orders import Verb
-from holdfast.core.records.plan import Status
-from holdfast.core.records.starts import SchedulerStart
-from holdfast.core.updates.update import ordered_update, take_start
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.plan import PlanStatus
+from holdfast.core.records.scheduler_starts import SchedulerStart
+from holdfast.core.updates.update import on_scheduler_start, update_by_command
 from holdfast.daemon.starting import check_uninstall
 from holdfast.engine.exit import Fatal
 from holdfast.service.hosted import Hosted
@@ -40,7 +40,7 @@ def sent(world, kind):
 def test_nothing_restarts_and_each_volume_keeps_its_state():
     world = upgraded().settle(after=30)
     assert (world.running(), world.killed, world.operations()) == (ALL, [], [])
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
     (quarantined,) = world.core.view(world.now).quarantined.values()
     used = {volume.id for name in ("db-0", "db-1") for volume in world.volumes(name)}
     assert disks(world).keys() == {*used, retired_volume(world), quarantined.id}
@@ -60,7 +60,7 @@ def test_a_task_that_dies_starts_on_its_volume(name):
 
 def test_a_volume_grows_by_a_disk_with_exactly_its_labels():
     world = upgraded().settle()
-    assert world.order(Verb.VOLUMES_GROW, "db-1", size=250) == 200
+    assert world.order(CommandVerb.VOLUMES_GROW, "db-1", size=250) == 200
     world.until(lambda: world.volumes("db-1")[0].size_mb == 250 and world.running() == ALL)
     (grow,), (reserve,) = sent(world, "GROW_VOLUME"), sent(world, "RESERVE")
     assert "reservation" not in labels(grow["volume"])
@@ -76,13 +76,13 @@ def test_a_retired_volume_is_restored_without_being_formatted():
     world.settle(after=30)
     assert (world.running(), world.names_launched()) == (ALL, ["db-1-node"])
     assert world.launch_of("db-1-node").hook is None
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
 
 
 def test_a_retired_volume_is_destroyed_by_name():
     world = upgraded().settle()
     volume, before = retired_volume(world), set(disks(world))
-    assert world.order(Verb.VOLUMES_DESTROY, volume) == 200
+    assert world.order(CommandVerb.VOLUMES_DESTROY, volume) == 200
     world.until(lambda: not world.core.ledger.retired)
     assert set(disks(world)) == before - {volume}
 
@@ -94,8 +94,8 @@ def test_the_same_file_starts_no_update_although_this_release_reads_it_different
     for _ in range(2):
         world.start(read())
         assert (world.settle().core.ledger.target_id, world.warnings) == (target, [])
-        assert world.scheduler.view(world.now).services["db"].notes == ()
-    assert not ordered_update(world.core.ledger, read(), None).changed
+        assert world.scheduler.view(world.now).services["db"].operator_notes == ()
+    assert not update_by_command(world.core.ledger, read(), None).changed
 
 
 @pytest.mark.parametrize("at_once", [True, False])
@@ -103,7 +103,10 @@ def test_a_changed_file_restarts_only_the_pods_that_changed(at_once):
     world = upgraded(read(version="2") if at_once else None)
     world.start(read(version="2"))
     world.settle(70)
-    assert (world.status(), world.names_launched()) == (Status.COMPLETE, ["db-0-node", "db-1-node"])
+    assert (world.status(), world.names_launched()) == (
+        PlanStatus.COMPLETE,
+        ["db-0-node", "db-1-node"],
+    )
     service = world.core.ledger.service
     assert service.pod("db") == read(version="2").pod("db")
     assert service.pod("web").tasks[0].cmd == "serve --log ''"
@@ -119,7 +122,9 @@ def test_a_pod_that_changes_is_taken_as_this_release_reads_it():
 def test_after_the_first_start_an_unknown_scheduler_updates_nothing():
     ledger = upgraded().core.ledger
     target = ledger.target_id
-    assert take_start(ledger, SchedulerStart("another", read(version="2")), leads=True).warning
+    assert on_scheduler_start(
+        ledger, SchedulerStart("another", read(version="2")), leads=True
+    ).warning
     assert ledger.target_id == target
 
 
@@ -132,7 +137,7 @@ def test_a_secret_of_one_of_many_keeps_its_path_until_its_pod_changes():
 
     def path_after(text, version):
         hosted = Hosted("db", text, {"VERSION": version}, {"web.conf": "a\nb\n"})
-        assert ordered_update(ledger, hosted.spec("db-principal"), None).changed
+        assert update_by_command(ledger, hosted.spec("db-principal"), None).changed
         return ledger.service.pod("db").secrets[0].secret
 
     assert path_after(text.replace("count: 2", "count: 3"), "1") == "a/b"

@@ -140,15 +140,19 @@ def test_a_retired_task_whose_definition_was_deleted_gets_one(instance):
     ledger = ledger_of(stored)
     (left,) = ledger.retired.values()
     assert (left.pod, ledger.owner_of("former")) == (instance, left.id)
-    assert ledger.spec_of(left.former).task("node")
-    assert left.tasks[0].stopping, "after `volumes restore` it must restart"
+    assert ledger.spec_of(left.former_record).task("node")
+    assert left.tasks[0].stop_cause, "after `volumes restore` it must restart"
 
 
 def test_a_reservation_whose_launch_never_started_has_no_data():
     stored = records()
     stored[RETIRED] |= {"reason": "the launch never started", "tasks": []}
     (left,) = ledger_of(stored).retired.values()
-    assert (left.former.may_hold_data, left.former.spared, left.former.hook) == (
+    assert (
+        left.former_record.may_hold_data,
+        left.former_record.tasks_counted_as_done,
+        left.former_record.pending_hook,
+    ) == (
         False,
         {},
         "create",
@@ -166,7 +170,7 @@ def test_an_uninstall_that_has_deleted_the_definition_ends():
     stored = {"uninstalling": UNINSTALLING, "target": records()["target"]}
     store = MemoryStore()
     store.commit(list(to_format_3(to_format_2(stored)).items()))
-    assert scheduler_of(read(), store, 0.0, uninstall=True).deregisters
+    assert scheduler_of(read(), store, 0.0, uninstall=True).is_deregistering
 
 
 @pytest.mark.parametrize("kind", [{}, {"many": True}])

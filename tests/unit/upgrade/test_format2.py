@@ -13,7 +13,7 @@ from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.load import BadRecord, open_ledger
 from holdfast.core.records.pods import BackupSource, Predecessor
 from holdfast.core.records.reservations import Port, Volume
-from holdfast.core.records.task_records import Certified
+from holdfast.core.records.task_records import TaskCertificates
 from holdfast.notify.incidents import INCIDENT
 from holdfast.notify.subjects import SCHEDULER, Subject, SubjectKind
 from holdfast.upgrade.errors import CannotUpgrade
@@ -115,8 +115,8 @@ def test_a_finished_task_that_made_a_backup():
 
 def test_empty_sentences_are_no_causes():
     found = pod()
-    assert (found.tasks[0].message, found.tasks[0].stopping) == (NO_MESSAGE, None)
-    assert found.restart is None
+    assert (found.tasks[0].message, found.tasks[0].stop_cause) == (NO_MESSAGE, None)
+    assert found.pending_restart is None
 
 
 def test_every_reason_to_stop_or_retire_gets_its_code():
@@ -124,14 +124,14 @@ def test_every_reason_to_stop_or_retire_gets_its_code():
     for code in SENTENCES.keys() - of_messages:
         text = SENTENCES[code].format(subject="data")
         subject = "data" if text != SENTENCES[code] else ""
-        assert pod({"stopping": text}).tasks[0].stopping == Cause(CauseCode(code), text, subject)
+        assert pod({"stopping": text}).tasks[0].stop_cause == Cause(CauseCode(code), text, subject)
     for code, sentence in RETIREMENTS.items():
         assert retired(sentence.format(subject="0123abcd")).reason.code == code
 
 
 def test_growing_and_shrinking_are_told_apart():
-    grows = pod(restart="its volume data grows to 20 MB").restart
-    shrinks = pod(restart="its volume log shrinks to 5 MB").restart
+    grows = pod(restart="its volume data grows to 20 MB").pending_restart
+    shrinks = pod(restart="its volume log shrinks to 5 MB").pending_restart
     assert (grows.code, grows.subject) == (CauseCode.VOLUME_GROWS, "data")
     assert (shrinks.code, shrinks.subject) == (CauseCode.VOLUME_SHRINKS, "log")
 
@@ -153,9 +153,9 @@ def test_lists_get_keys():
         Volume("v1", "r1", "data", 10.0),
         Volume("v2", "r2", "log", 20.0, MOUNT, "provider"),
     )
-    assert found.replaced == Predecessor("ip", "host", BackupSource("b", "s"))
-    assert found.tasks[0].certified == Certified(9.0, "ca")
-    assert found.tasks[0].failed.full_volumes == ("data",)
+    assert found.predecessor == Predecessor("ip", "host", BackupSource("b", "s"))
+    assert found.tasks[0].certificates == TaskCertificates(9.0, "ca")
+    assert found.tasks[0].last_failure.full_volumes == ("data",)
     assert json.loads(json.dumps(pod_to_json(found))) == converted(data), "as it would be written"
 
 
@@ -168,10 +168,12 @@ def test_records_that_share_parts_are_converted_each_by_itself():
 
 
 def test_other_forms_of_those_lists():
-    assert pod(replaced=["ip", "host"]).replaced == Predecessor("ip", "host")
+    assert pod(replaced=["ip", "host"]).predecessor == Predecessor("ip", "host")
     source = ["b", "s", "", "db-1", "other"]
-    assert pod(replaced=["", "", *source]).source == BackupSource(*source)
-    assert pod({"failed": ["eaten", "", 5.0, 1, 5.0]}).tasks[0].failed.kind is FailureKind.OTHER
+    assert pod(replaced=["", "", *source]).restore_source == BackupSource(*source)
+    assert (
+        pod({"failed": ["eaten", "", 5.0, 1, 5.0]}).tasks[0].last_failure.kind is FailureKind.OTHER
+    )
 
 
 def test_trials_of_a_backup():

@@ -22,7 +22,7 @@ from typing import Iterator, Mapping, NamedTuple, Sequence
 from holdfast.agent.backup import ending
 from holdfast.agent.backup.commands import dismiss, guarded_by, remove
 from holdfast.agent.backup.container import libc
-from holdfast.agent.backup.rules.trouble import Failed
+from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast_executor import safe_files
 from holdfast_executor.contract.restore_mark import OF_THE_DISK
 from holdfast_executor.linux.descriptors import closing_fd, folder_fd

@@ -18,7 +18,7 @@ from holdfast.agent.backup import cover, ending, mounts, processes
 from holdfast.agent.backup.container import CONTAINER, LAUNCH_MARK, enter, libc, take_hostname
 from holdfast.agent.backup.download import FOLDER
 from holdfast.agent.backup.output import Output
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast_executor.contract.hostname import ENV_HOSTNAME
 
 SHELL = """\
@@ -143,7 +143,7 @@ def _kill(process: subprocess.Popen[bytes]) -> None:
 def failed_with(name: str, code: int, words: str) -> Failed:
     """Return the failure of a command, with the last line of its output."""
     why = ": ".join(filter(None, (f"{name} ended with exit code {code}", words)))
-    return Failed(why, Trouble.COMMAND_FAILED)
+    return Failed(why, FailureCode.COMMAND_FAILED)
 
 
 def answer(command: str, environment: Mapping[str, str]) -> tuple[int, str]:
@@ -218,7 +218,7 @@ def undone(
             if why:
                 sys.stderr.write(f"{why}\n")
     if why:
-        raise Failed(why, Trouble.COMMAND_FAILED if name else Trouble.OTHER)
+        raise Failed(why, FailureCode.COMMAND_FAILED if name else FailureCode.OTHER)
 
 
 def guarded_by(

@@ -8,7 +8,7 @@ from typing import Iterator, Sequence
 
 from holdfast.agent.backup import ending
 from holdfast.agent.backup.memory import LONGEST_PAUSE, MB
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast_executor.linux.agent_disk import AgentDisk, is_of_agent
 
 KEPT_BYTES, KEPT_FILES = 16 * MB, 256
@@ -24,7 +24,7 @@ def is_full(folders: Sequence[str]) -> bool:
 
 
 @contextmanager
-def guarded(folders: Sequence[str], trouble: Trouble, lent: int = 0) -> Iterator[None]:
+def guarded(folders: Sequence[str], trouble: FailureCode, lent: int = 0) -> Iterator[None]:
     """End the work before what the block writes to the folders has filled the agent's disk, but
     not before so many bytes were taken."""
     over, disk = Event(), AgentDisk(KEPT_BYTES, KEPT_FILES)

@@ -14,7 +14,7 @@ from contextlib import contextmanager
 from typing import Iterator
 
 from holdfast.agent.backup.processes import kill_below
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 
 
 class _State:
@@ -32,9 +32,9 @@ def watch(timeout: float) -> None:
     They are less than the `timeout` of svc.yml, so no message names them.
     """
     late = "it was not complete in time. Raise the backup's `timeout` if it needs more"
-    signal.signal(signal.SIGTERM, lambda *_: _end(Failed("it was stopped", Trouble.STOPPED)))
+    signal.signal(signal.SIGTERM, lambda *_: _end(Failed("it was stopped", FailureCode.STOPPED)))
     signal.signal(
-        signal.SIGALRM, lambda *_: _end(Failed(_State.waits_for or late, Trouble.TIMED_OUT))
+        signal.SIGALRM, lambda *_: _end(Failed(_State.waits_for or late, FailureCode.TIMED_OUT))
     )
     signal.signal(signal.SIGUSR1, lambda *_: _raise_once())
     signal.setitimer(signal.ITIMER_REAL, timeout)

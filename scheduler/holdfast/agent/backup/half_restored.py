@@ -13,7 +13,7 @@ from typing import Any, Sequence
 
 from holdfast.agent.backup.commands import remove
 from holdfast.agent.backup.container import done, libc
-from holdfast.agent.backup.rules.trouble import Failed
+from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast_executor import safe_files
 from holdfast_executor.contract.restore_mark import (
     ATTRIBUTE,

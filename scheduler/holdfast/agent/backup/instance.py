@@ -46,9 +46,9 @@ from holdfast.agent.backup.progress import ProgressFile
 from holdfast.agent.backup.replicated import must_hold, offered_snapshot
 from holdfast.agent.backup.restic_call import LOOK_SECONDS, widen
 from holdfast.agent.backup.rules.caveats import Caveat, Noticed
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.ports import Repository, Target
 from holdfast.agent.backup.rules.stages import Stage
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.agent.backup.rules.work import Mode, Work
 from holdfast.agent.backup.target import Volumes
 from holdfast_executor.contract.encryption import ENV_SCRATCH
@@ -142,7 +142,7 @@ class OnAgent:
         with alone(self._work.name) as lock, ExitStack() as later:
             remove(self._notes)
             open(self._notes, "x").close()
-            later.enter_context(disk.guarded([FOLDER], Trouble.OTHER, disk.LENT_BYTES))
+            later.enter_context(disk.guarded([FOLDER], FailureCode.OTHER, disk.LENT_BYTES))
             inside = self._covered(
                 later, commands.before, commands.command, commands.after, lock=lock
             )
@@ -247,7 +247,7 @@ class OnAgent:
             with ExitStack() as later:
                 commands = self._work.commands
                 environment = self._covered(later, commands.restore, commands.new_identity)
-                later.enter_context(disk.guarded(self._volumes, Trouble.OTHER))
+                later.enter_context(disk.guarded(self._volumes, FailureCode.OTHER))
                 killed = later.enter_context(leftovers.ended_after())
                 yield Volumes(self._volumes, environment, self._told, self._lines)
         except Failed:
@@ -282,7 +282,7 @@ class OnAgent:
                 hostname = environment.get(ENV_HOSTNAME, "")
                 return isolated(place, self._volumes, linked, online, hostname)
 
-            later.enter_context(disk.guarded([FOLDER], Trouble.UNDECIDED))
+            later.enter_context(disk.guarded([FOLDER], FailureCode.UNDECIDED))
             yield Volumes(self._volumes, environment, self._told, self._lines, isolate, place)
 
 
@@ -304,7 +304,7 @@ def _written_by(process: subprocess.Popen[bytes], name: str, told: Output) -> It
             )
             with ending.waiting_for(why):
                 if not ready.poll(LEFT_OPEN_SECONDS * 1000):
-                    raise Failed(why, Trouble.COMMAND_FAILED)
+                    raise Failed(why, FailureCode.COMMAND_FAILED)
         elif process.returncode is not None:
             break
     code, words = process.wait(), told.last_line()
@@ -318,5 +318,5 @@ def _must_fit(length: int) -> None:
     if length > free * FILLED_AT_MOST:
         raise Failed(
             f"it has {length / 1e6:.0f} MB, and the agent's disk only {free / 1e6:.0f} MB free",
-            Trouble.UNDECIDED,
+            FailureCode.UNDECIDED,
         )

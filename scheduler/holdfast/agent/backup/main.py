@@ -1,7 +1,7 @@
 """The program that backs up or restores one pod instance, next to its server on the agent.
 
-It gives the steps of `rules` a real repository and a real instance. Its exit code is a `Trouble`,
-and its last line tells people what came of the work.
+It gives the steps of `rules` a real repository and a real instance. Its exit code is a
+`FailureCode`, and its last line tells people what came of the work.
 """
 
 from __future__ import annotations
@@ -26,8 +26,8 @@ from holdfast.agent.backup.restic_urls import URL, is_of_mesos, must_be_shared, 
 from holdfast.agent.backup.rules import steps
 from holdfast.agent.backup.rules.caveats import Caveat, Noticed
 from holdfast.agent.backup.rules.contents import data_tags
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.restoring import file_in
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.agent.backup.rules.work import Mode, Work
 from holdfast_executor.contract.restore_mark import ENV_RESTORES
 
@@ -48,7 +48,7 @@ SEVERAL_AT_ONCE = 224 * memory.MB
 LONGEST_LINE, END_OF_LINE = 200, 60
 """Executors cut a longer line, and not always at its end. So many characters of that are kept."""
 
-NO_TIME_FOR_LOCKS = (Trouble.UNREACHABLE, Trouble.OUT_OF_MEMORY)
+NO_TIME_FOR_LOCKS = (FailureCode.UNREACHABLE, FailureCode.OUT_OF_MEMORY)
 """After these, another restic would only hold up or endanger the server."""
 
 
@@ -125,7 +125,7 @@ def _of_place(work: Work, path: str) -> list[Noticed]:
         raise Failed(
             f"no backup was made: the repository is inside the volume {volume}, and would be saved"
             " into itself. Move it to other storage, and change its `url`",
-            Trouble.NOT_SHARED,
+            FailureCode.NOT_SHARED,
         )
     if volume or is_of_mesos(path):
         where = f"the volume {volume}" if volume else "a folder of the Mesos agent"

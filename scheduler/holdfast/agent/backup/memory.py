@@ -15,7 +15,7 @@ from threading import Thread
 from typing import NamedTuple
 
 from holdfast.agent.backup import ending
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast_executor.linux.mounts import read_mounts
 
 MB = 1 << 20
@@ -123,7 +123,7 @@ def guard(watched: Container, memory_mb: float) -> None:
             f"it was ended before it took the server's memory. Raise the backup's `memory`, which"
             f" is {memory_mb:g} MB. The instance has {watched.limit() // MB} MB in all"
         )
-        ending.end_at_once(Failed(why, Trouble.OUT_OF_MEMORY))
+        ending.end_at_once(Failed(why, FailureCode.OUT_OF_MEMORY))
 
     Thread(target=watch, daemon=True).start()
 

@@ -6,7 +6,7 @@ import os
 from typing import Mapping, Sequence
 
 from holdfast.agent.backup.container import CONTAINER
-from holdfast.agent.backup.rules.trouble import Failed
+from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast_executor.contract.entry import ENV_OWNER
 from holdfast_executor.linux.starter import resolve, table
 

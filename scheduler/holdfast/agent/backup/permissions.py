@@ -11,7 +11,7 @@ import os
 import pwd
 import re
 
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 
 
 def denied_in(root: str, errors: str) -> str | None:
@@ -37,7 +37,7 @@ def denial(root: str, path: str, user: int, of_service: bool) -> Failed:
         way_out = f"Type `chown -R {me} {os.path.join(root, service)}`"
     return Failed(
         f"permission denied in the repository: the owner is {owner}, the user {me}. {way_out}",
-        Trouble.DENIED,
+        FailureCode.DENIED,
     )
 
 

@@ -12,7 +12,7 @@ from holdfast.agent.backup import ending
 from holdfast.agent.backup.commands import remove
 from holdfast.agent.backup.container import done, libc
 from holdfast.agent.backup.download import FOLDER
-from holdfast.agent.backup.rules.trouble import Failed
+from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast_executor.contract.encryption import SUBFOLDER, disk_path
 from holdfast_executor.contract.replicated import BACKUP_SOCKET, OK, TAKE, UNLOCK_SOCKET
 from holdfast_executor.linux.descriptors import folder_fd

@@ -27,7 +27,7 @@ from holdfast.agent.backup.restic_locks import Locks
 from holdfast.agent.backup.restic_runner import OPEN_SECONDS, Options, Runner
 from holdfast.agent.backup.restic_urls import URL, must_be_shared, path_of
 from holdfast.agent.backup.rules.contents import Partial, Snapshot, backups_in
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.work import FORMER_PASSWORD, PASSWORD
 
 SAME_PLACE = 64 << 20
@@ -100,11 +100,11 @@ class Restic:
                 if self._runner.early and _may_be_large(self._listing):
                     self.close()
                 self._former = ""
-            elif self._former and failures.trouble_of(ended) is Trouble.WRONG_PASSWORD:
+            elif self._former and failures.trouble_of(ended) is FailureCode.WRONG_PASSWORD:
                 self._runner.environment = {**self._runner.environment, PASSWORD: self._former}
                 self._former = ""
             elif not failures.is_missing(ended):
-                raise self._runner.failure(ended, Trouble.UNREACHABLE)
+                raise self._runner.failure(ended, FailureCode.UNREACHABLE)
             elif len(self._runner.urls) > 1:
                 del self._runner.urls[0]
             else:
@@ -118,7 +118,7 @@ class Restic:
         if failures.is_not_empty(ended):
             raise self._config_lost()
         if ended.code != 0:
-            raise self._runner.failure(ended, Trouble.UNREACHABLE)
+            raise self._runner.failure(ended, FailureCode.UNREACHABLE)
         if path_of(self._url()) is None:
             self.snapshots()  # before 0.17, `init` also succeeds among old backups
         else:
@@ -141,7 +141,7 @@ class Restic:
             self._runner.must_answer(ended)
             has_begun = b"read group #" in ended.output
             if not has_begun and not failures.shows_loss(ended):
-                raise self._runner.failure(ended, Trouble.UNREACHABLE)
+                raise self._runner.failure(ended, FailureCode.UNREACHABLE)
             self._drop_corrupt(ended.errors + ended.output.decode("utf-8", "replace"))
         return ended.code == 0
 
@@ -167,7 +167,7 @@ class Restic:
     def length(self, snapshot: str) -> int:
         told = json_in(self.run("stats", "--json", "--no-lock", snapshot))
         if not told.get("total_file_count"):  # it succeeds also if it cannot read the snapshot
-            raise failures.failure(Trouble.UNREACHABLE, f"cannot read snapshot {snapshot[:8]}")
+            raise failures.failure(FailureCode.UNREACHABLE, f"cannot read snapshot {snapshot[:8]}")
         return int(told["total_size"])
 
     def save(self, file: str, tags: Sequence[str], blocks: Iterable[bytes]) -> str:
@@ -194,7 +194,7 @@ class Restic:
                 return str(json_in(ended.output)["snapshot_id"])
             if sent > BLOCK:
                 self._runner.must_answer(ended)
-                raise self._runner.failure(ended, Trouble.OTHER)
+                raise self._runner.failure(ended, FailureCode.OTHER)
             self._locks.wait(ended, begun, alone=False)
 
     def read(self, snapshot: str, file: str) -> Iterator[bytes]:
@@ -208,11 +208,11 @@ class Restic:
             self._runner.must_answer(ended)
             self._must_be_loss(ended)
             if not self._breaks_again(words, length):
-                raise self._runner.failure(ended, Trouble.UNREACHABLE)
+                raise self._runner.failure(ended, FailureCode.UNREACHABLE)
             why = self._runner.words(ended)
             raise Failed(
                 f"blocks of the backup are lost or damaged. Use another one ({why})",
-                Trouble.DAMAGED,
+                FailureCode.DAMAGED,
             )
 
     def forget(self, snapshots: Sequence[str]) -> None:
@@ -223,12 +223,12 @@ class Restic:
         try:
             self.run("prune", alone=True)
         except Failed as error:
-            if error.trouble is not Trouble.OTHER or self.is_whole():
+            if error.trouble is not FailureCode.OTHER or self.is_whole():
                 raise
             raise Failed(
                 "a backup lacks blocks. Bring the lost files back, or `keep` removes it in a week."
                 " `holdfast backup verify` tells whether it is still of use",
-                Trouble.DAMAGED,
+                FailureCode.DAMAGED,
             ) from error
         self._listing = listing
 
@@ -253,7 +253,7 @@ class Restic:
                 return ended.output
             if "--no-lock" in words:
                 self._runner.must_answer(ended)
-                raise self._runner.failure(ended, Trouble.OTHER)
+                raise self._runner.failure(ended, FailureCode.OTHER)
             self._locks.wait(ended, begun, alone)
 
     def _listed_by(self, ended: Ended) -> list[Snapshot]:
@@ -311,7 +311,7 @@ class Restic:
         if not failures.shows_loss(failed):
             lost = failures.lost_files(self._runner.attempt(*_CHECK, url=self._url()))
             if not any(id_ in failed.errors for id_ in lost):
-                raise self._runner.failure(failed, Trouble.UNREACHABLE)
+                raise self._runner.failure(failed, FailureCode.UNREACHABLE)
 
     def _must_be_new(self) -> None:
         """Raise Failed if a folder of this machine shows that it is not simply without backups."""
@@ -327,7 +327,7 @@ class Restic:
         return Failed(
             f"{self._runner.place} of the repository has backups, but has lost its file `config`."
             " Put that back, or move the folder away",
-            Trouble.DAMAGED,
+            FailureCode.DAMAGED,
         )
 
     def _must_be_handed_out(self, check: Ended) -> None:
@@ -345,7 +345,7 @@ class Restic:
                     f"the storage refuses {self._runner.place}/data/{id_[:2]}/{id_[:10]}*. Make"
                     " it readable, or move it away: then it counts as lost"
                     f" ({self._runner.words(ended)})",
-                    Trouble.UNREACHABLE,
+                    FailureCode.UNREACHABLE,
                 )
 
     def _breaks_again(self, words: Sequence[str], where: int) -> bool:
@@ -380,7 +380,7 @@ class Restic:
             raise Failed(
                 f"{self._runner.place}/data/{corrupt[0][:2]}/{corrupt[0][:10]}* is damaged. Give"
                 " the scheduler restic 0.17 or later, or move that file out of the folder",
-                Trouble.DAMAGED,
+                FailureCode.DAMAGED,
             )
         self.repair()
 

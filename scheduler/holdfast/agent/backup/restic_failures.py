@@ -15,20 +15,26 @@ import re
 import signal
 
 from holdfast.agent.backup.restic_call import Ended
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 
 FAILURE, NO_REPOSITORY, IS_LOCKED, BAD_PASSWORD = 1, 10, 11, 12
 """Exit codes of restic."""
 
 ADVICE = {
-    Trouble.UNREACHABLE: "the repository cannot be reached. Check its `url` and `env-file`",
-    Trouble.WRONG_PASSWORD: "wrong password for the repository. Put the right RESTIC_PASSWORD"
+    FailureCode.UNREACHABLE: "the repository cannot be reached. Check its `url` and `env-file`",
+    FailureCode.WRONG_PASSWORD: "wrong password for the repository. Put the right RESTIC_PASSWORD"
     " into `env-file`",
-    Trouble.LOCKED: "another restic has locked the repository. Try later: a lock that nobody renews"
-    " is removed after 30 minutes",
-    Trouble.FULL: "the repository is full. Enlarge it, or free a few MB outside its folders and use"
-    " `holdfast backup delete`",
-    Trouble.OUT_OF_MEMORY: "restic was killed, as if out of memory. Raise the backup's `memory`",
+    FailureCode.LOCKED: (
+        "another restic has locked the repository. Try later: a lock that nobody renews"
+        " is removed after 30 minutes"
+    ),
+    FailureCode.FULL: (
+        "the repository is full. Enlarge it, or free a few MB outside its folders and use"
+        " `holdfast backup delete`"
+    ),
+    FailureCode.OUT_OF_MEMORY: (
+        "restic was killed, as if out of memory. Raise the backup's `memory`"
+    ),
 }
 
 _NO_CONFIG = re.compile(
@@ -177,18 +183,18 @@ def is_not_empty(init: Ended) -> bool:
     return _NOT_EMPTY.search(init.errors) is not None
 
 
-def trouble_of(ended: Ended) -> Trouble | None:
+def trouble_of(ended: Ended) -> FailureCode | None:
     """Return the cause, unless it takes a second look at the repository."""
     if ended.code == BAD_PASSWORD or (ended.code == FAILURE and _NO_KEY.search(ended.errors)):
-        return Trouble.WRONG_PASSWORD
+        return FailureCode.WRONG_PASSWORD
     if ended.code == -signal.SIGKILL:
-        return Trouble.OUT_OF_MEMORY
+        return FailureCode.OUT_OF_MEMORY
     if _NO_ROOM.search(ended.errors):
-        return Trouble.FULL
-    return Trouble.UNREACHABLE if ended.code is None else None
+        return FailureCode.FULL
+    return FailureCode.UNREACHABLE if ended.code is None else None
 
 
-def failure(trouble: Trouble, words: str) -> Failed:
+def failure(trouble: FailureCode, words: str) -> Failed:
     """Return the failure, with the `words` of restic after the way out."""
     return Failed(f"{ADVICE[trouble]} ({words})" if trouble in ADVICE else words, trouble)
 

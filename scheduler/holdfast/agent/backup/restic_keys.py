@@ -13,7 +13,7 @@ from pathlib import Path
 
 from holdfast.agent.backup import restic_failures as failures
 from holdfast.agent.backup.restic_call import Ended
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 
 WAY_OUT = "Put a copy back, or move the folder away"
 
@@ -28,7 +28,7 @@ def damage(ended: Ended, place: str, path: str | None) -> Failed | None:
     if failures.has_short_config(ended):
         return bad_config(place)
     if keys == {}:
-        return Failed(f"{place}/keys has lost its files. {WAY_OUT}", Trouble.DAMAGED)
+        return Failed(f"{place}/keys has lost its files. {WAY_OUT}", FailureCode.DAMAGED)
     bad = [name for name, is_whole in (keys or {}).items() if not is_whole]
     key = min(bad) if bad else failures.bad_key(ended)
     if key is None:
@@ -36,12 +36,12 @@ def damage(ended: Ended, place: str, path: str | None) -> Failed | None:
     what = f"{place}/keys/{key[:8]}*" if key else f"a file in {place}/keys"
     has_other = keys is not None and any(keys.values())
     way = "Put a copy back, or move that file out: there is another key" if has_other else WAY_OUT
-    return Failed(f"{what} is damaged. {way}", Trouble.DAMAGED)
+    return Failed(f"{what} is damaged. {way}", FailureCode.DAMAGED)
 
 
 def bad_config(place: str, hint: str = "") -> Failed:
     why = f"`config` in {place} is damaged or not that of its backups"
-    return Failed(f"{why}. {WAY_OUT}{hint}", Trouble.DAMAGED)
+    return Failed(f"{why}. {WAY_OUT}{hint}", FailureCode.DAMAGED)
 
 
 def _keys(folder: Path) -> dict[str, bool] | None:

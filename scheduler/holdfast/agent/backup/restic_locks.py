@@ -18,7 +18,7 @@ from holdfast.agent.backup.restic_call import Ended
 from holdfast.agent.backup.restic_runner import OPEN_SECONDS, STALL_SECONDS, Options, Runner
 from holdfast.agent.backup.restic_urls import path_of
 from holdfast.agent.backup.rules.contents import seconds
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast_executor.linux.processes import read_process
 
 LOCK_PAUSE = 3.0
@@ -42,13 +42,13 @@ class Locks:
         now, which may be the database.
         """
         if failed.code is None and not failed.errors and self._is_locked_by_another(alone):
-            raise failures.failure(Trouble.LOCKED, self._runner.words(failed))
+            raise failures.failure(FailureCode.LOCKED, self._runner.words(failed))
         ids = self._runner.must_answer(failed)
         broken = set(self._broken)  # an upload may be under way at the first look
         locks = {id_: self._lock(id_) for id_ in ids}
         in_the_way = [each for each in locks.values() if alone or each is None or each["exclusive"]]
         if not in_the_way and not failures.was_locked(failed):
-            raise self._runner.failure(failed, Trouble.OTHER)
+            raise self._runner.failure(failed, FailureCode.OTHER)
         broken &= self._broken
         left = [
             id_ in broken if lock is None else is_left_behind(lock, self._runner.options)
@@ -61,7 +61,9 @@ class Locks:
         patience = min(self._runner.options.stall, self._runner.options.limit or STALL_SECONDS)
         if time.monotonic() + LOCK_PAUSE > begun + patience:
             hosts = sorted({str(each["hostname"]) for each in in_the_way if each is not None})
-            raise failures.failure(Trouble.LOCKED, f"on {', '.join(hosts) or 'an unknown host'}")
+            raise failures.failure(
+                FailureCode.LOCKED, f"on {', '.join(hosts) or 'an unknown host'}"
+            )
         time.sleep(LOCK_PAUSE)
 
     def remove_own(self, pids: Sequence[int]) -> bool:

@@ -13,7 +13,7 @@ from holdfast.agent.backup import permissions, restic_keys
 from holdfast.agent.backup import restic_failures as failures
 from holdfast.agent.backup.restic_call import Call, Ended, Limits, Owner
 from holdfast.agent.backup.restic_urls import URL, path_of, urls_of
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.work import why_password_unused
 
 OPEN_SECONDS, STALL_SECONDS = 30.0, 300.0
@@ -104,27 +104,30 @@ class Runner:
         """Return the success of a short command."""
         ended = self.attempt(*words, stall=OPEN_SECONDS)
         if ended.code != 0:
-            raise self.failure(ended, Trouble.UNREACHABLE)
+            raise self.failure(ended, FailureCode.UNREACHABLE)
         return ended
 
     def must_answer(self, failed: Ended) -> list[str]:
         """Raise Failed if the cause of a failure is known, or the repository does not answer a
         second look. Return the ids of its locks."""
         if failures.trouble_of(failed) is not None or self.denial(failed) is not None:
-            raise self.failure(failed, Trouble.OTHER)
+            raise self.failure(failed, FailureCode.OTHER)
         return sorted(self.answer("list", "locks", "--no-lock").output.decode().split())
 
-    def failure(self, ended: Ended, otherwise: Trouble) -> Failed:
+    def failure(self, ended: Ended, otherwise: FailureCode) -> Failed:
         if (denial := self.denial(ended)) is not None:
             return denial
         trouble = failures.trouble_of(ended) or otherwise
         words = self.words(ended)
-        if ended.code is not None and trouble in (Trouble.UNREACHABLE, Trouble.WRONG_PASSWORD):
+        if ended.code is not None and trouble in (
+            FailureCode.UNREACHABLE,
+            FailureCode.WRONG_PASSWORD,
+        ):
             damage = restic_keys.damage(ended, self.place, path_of(self.urls[0]))
             if damage is not None and not failures.has_many_keys(ended):
                 return damage
         unused = why_password_unused(self.environment)
-        if unused and trouble is Trouble.WRONG_PASSWORD:
+        if unused and trouble is FailureCode.WRONG_PASSWORD:
             return Failed(f"wrong password for the repository. In `env-file`, {unused}", trouble)
         if program := failures.missing_program(ended):
             where = "agent" if self.options.of_service else "scheduler"
@@ -132,7 +135,7 @@ class Runner:
             return Failed(f"{why}. Install it there, or set PATH in `env-file`", trouble)
         if folder := failures.full_folder(ended):
             why = "restic has no room for its own files. Make room where it runs, or set TMPDIR"
-            return Failed(f"{why} in `env-file` ({folder} is full)", Trouble.OTHER)
+            return Failed(f"{why} in `env-file` ({folder} is full)", FailureCode.OTHER)
         if failures.has_many_keys(ended):
             why = f"restic tries only 20 files in {self.place}/keys. Move those out that have"
             return Failed(f"{why} `-tmp-` in their name: failed writes have left them", trouble)
@@ -145,10 +148,12 @@ class Runner:
         if failures.has_unknown_authority(ended):
             why = "the storage's certificate is of an unknown authority. Name that authority's file"
             return Failed(f"{why} with SSL_CERT_FILE in `env-file` ({words})", trouble)
-        if trouble is Trouble.UNREACHABLE and failures.is_not_let_in(ended):
+        if trouble is FailureCode.UNREACHABLE and failures.is_not_let_in(ended):
             why = "the storage refuses the credentials. Check them in `env-file` or `url`"
             return Failed(f"{why} ({words})", trouble)
-        return failures.failure(trouble, f"restic: {words}" if trouble is Trouble.OTHER else words)
+        return failures.failure(
+            trouble, f"restic: {words}" if trouble is FailureCode.OTHER else words
+        )
 
     def words(self, ended: Ended) -> str:
         return failures.last_words(ended._replace(errors=self.options.masked(ended.errors)))

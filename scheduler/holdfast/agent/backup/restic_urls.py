@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Sequence
 
 from holdfast.agent.backup import permissions
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 
 URL = "RESTIC_REPOSITORY"
 
@@ -59,7 +59,7 @@ def must_be_shared(path: str) -> None:
     if not os.path.isabs(path):
         raise Failed(
             f"the `url` {path} is another folder for each task. Use an absolute path",
-            Trouble.NOT_SHARED,
+            FailureCode.NOT_SHARED,
         )
     try:
         os.stat(os.path.join(path, SHARED))
@@ -69,5 +69,5 @@ def must_be_shared(path: str) -> None:
         raise Failed(
             f"the repository's folder lacks the scheduler's file {SHARED}. Is its disk mounted?"
             f" Nothing was read or written in {path}",
-            Trouble.NOT_SHARED,
+            FailureCode.NOT_SHARED,
         ) from None

@@ -15,7 +15,7 @@ from holdfast.agent.backup import cover
 from holdfast.agent.backup.clone import GET_FLAGS
 from holdfast.agent.backup.commands import answer, remove
 from holdfast.agent.backup.download import FOLDER
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast_executor.contract.encryption import ENV_SCRATCH, SCRATCH, TEMPORARY
 
 ENCRYPTED = 0x800
@@ -29,7 +29,7 @@ def folder_for(environment: Mapping[str, str]) -> str:
     if ENV_SCRATCH not in environment:
         return FOLDER
     if not _is_encrypted(SCRATCH):
-        raise Failed(f"its copy would not be encrypted. {_REMEDY}", Trouble.UNDECIDED)
+        raise Failed(f"its copy would not be encrypted. {_REMEDY}", FailureCode.UNDECIDED)
     return SCRATCH
 
 
@@ -66,7 +66,7 @@ def covered(
             )
         yield inside
     except Failed as error:
-        if is_on_disk or error.trouble is not Trouble.COMMAND_FAILED:
+        if is_on_disk or error.trouble is not FailureCode.COMMAND_FAILED:
             raise
         why = f"Each command has only {cover.MEMORY_MB} MB for files of its own. {_REMEDY}"
         raise Failed(f"{error}. {why}", error.trouble) from error

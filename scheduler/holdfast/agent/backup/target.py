@@ -17,7 +17,7 @@ from holdfast.agent.backup.output import Output
 from holdfast.agent.backup.pipes import unread
 from holdfast.agent.backup.read_only import ReadOnlyFiles
 from holdfast.agent.backup.restic_call import LOOK_SECONDS, widen
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 
 KILLED = (-signal.SIGKILL, 128 + signal.SIGKILL)
 """The exit codes of a command that was killed, as the kernel does if memory runs out."""
@@ -93,14 +93,16 @@ class Volumes:
                 raise Failed(
                     "this machine does not let a command run apart from the service. Run the"
                     " service as root, or allow user namespaces",
-                    Trouble.UNDECIDED,
+                    FailureCode.UNDECIDED,
                 )
             if code in KILLED:
                 why = f"{name} was killed. Perhaps the backup needs more `memory`"
-                raise Failed(why, Trouble.UNDECIDED)
+                raise Failed(why, FailureCode.UNDECIDED)
             disk = os.statvfs(self._place)
             if disk.f_bavail * disk.f_frsize < FULL_BYTES or (disk.f_files and not disk.f_favail):
-                raise Failed(f"{name} has filled the agent's disk. Make room", Trouble.UNDECIDED)
+                raise Failed(
+                    f"{name} has filled the agent's disk. Make room", FailureCode.UNDECIDED
+                )
         raise failed_with(name, code, words)
 
 

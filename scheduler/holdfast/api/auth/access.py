@@ -18,7 +18,7 @@ from holdfast.api.auth.credentials import ANY_ACCOUNT, Accounts, Credentials, Ro
 from holdfast.api.auth.credentials_file import CredentialsFile
 from holdfast.api.auth.origins import is_for_other_page, is_known_host, names_of_this_machine
 from holdfast.api.auth.passwords import PasswordChecks, TooMany
-from holdfast.engine.event_log import EventLog, Kind
+from holdfast.engine.event_log import EventLog, EventLogKind
 from holdfast.logs import SparingLog
 from holdfast_executor.contract.session_order import PATH as SESSIONS
 
@@ -210,7 +210,7 @@ class Access:
         what = f"{method_of(scope)} {scope['path']}"[:SHOWN]
         by = f"{denied.by or ANONYMOUS} at {_address(scope)}"
         self._source.events.append(
-            Kind.REFUSED, time.time(), str(denied), by=by, what=what, status=denied.status
+            EventLogKind.REFUSED, time.time(), str(denied), by=by, what=what, status=denied.status
         )
         self._log.warning(
             "refused a request", what=what, by=by, status=denied.status, why=str(denied)

@@ -7,7 +7,7 @@ from typing import Annotated, Any
 from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example
-from holdfast.core.records.plan import Plan, Status
+from holdfast.core.records.plan import Plan, PlanStatus
 from holdfast.core.view import View
 from holdfast.engine.timer import Timer
 
@@ -82,11 +82,13 @@ def metrics_body(
 def plan_status(plan: Plan) -> int:
     """Return the status as a number, as dcos-commons does; a delayed plan counts as waiting."""
     match plan.status:
-        case Status.ERROR:
+        case PlanStatus.ERROR:
             return -1
-        case Status.COMPLETE:
+        case PlanStatus.COMPLETE:
             return 0
-        case Status.PENDING | Status.DELAYED | Status.WAITING:
+        case PlanStatus.PENDING | PlanStatus.DELAYED | PlanStatus.WAITING:
             return 1
-        case Status.PREPARED | Status.STARTING | Status.STARTED | Status.IN_PROGRESS:
+        case (
+            PlanStatus.PREPARED | PlanStatus.STARTING | PlanStatus.STARTED | PlanStatus.IN_PROGRESS
+        ):
             return 2

@@ -14,7 +14,7 @@ from holdfast import collector
 from holdfast.api.answers import Example, Unknown
 from holdfast.api.dcos.plans import find_phase, find_plan, find_step, step_status
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY
-from holdfast.core.records.plan import Phase, Plan, Status, Step
+from holdfast.core.records.plan import Phase, Plan, PlanStatus, Step
 from holdfast.core.view import View
 
 
@@ -159,7 +159,7 @@ def _plan(plan: Plan, phases: list[tuple[Phase, list[Step]]]) -> DebugPlanBody:
         "strategy": plan.strategy.value,
         "phases": [_phase(phase, chosen) for phase, chosen in phases],
         "totalSteps": len(steps),
-        "completedSteps": sum(1 for step in steps if step.status is Status.COMPLETE),
+        "completedSteps": sum(1 for step in steps if step.status is PlanStatus.COMPLETE),
     }
 
 
@@ -193,9 +193,9 @@ def _topology(plan: Plan) -> DebugElementBody:
 
 def _is_active(plan: Plan) -> bool:
     return not plan.interrupted and plan.status not in (
-        Status.COMPLETE,
-        Status.ERROR,
-        Status.WAITING,
+        PlanStatus.COMPLETE,
+        PlanStatus.ERROR,
+        PlanStatus.WAITING,
     )
 
 
@@ -209,7 +209,7 @@ def _state(view: View) -> str:
     ):
         if name in under_way:
             return state
-    return "RUNNING" if view.deployed is None else "DEPLOYED"
+    return "RUNNING" if view.deployed_config_id is None else "DEPLOYED"
 
 
 def statuses_body(

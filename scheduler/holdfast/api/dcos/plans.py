@@ -8,8 +8,8 @@ from typing import Annotated, NotRequired
 from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, Unknown, look_up
-from holdfast.core.commands.pause import step_shown
-from holdfast.core.records.plan import Phase, Plan, Status, Step
+from holdfast.core.commands.pause import step_pause_status
+from holdfast.core.records.plan import Phase, Plan, PlanStatus, Step
 from holdfast.core.view import View
 
 
@@ -58,7 +58,7 @@ def paused_in(view: View) -> Paused:
     def shown(step: Step) -> str | None:
         if step.pod not in view.paused or view.service.backups.keys() >= set(step.tasks):
             return None
-        return step_shown(view.pods.get(step.pod), step.tasks, view.paused.get(step.pod, ()))
+        return step_pause_status(view.pods.get(step.pod), step.tasks, view.paused.get(step.pod, ()))
 
     return shown
 
@@ -84,7 +84,7 @@ def plan_body(
         "status": plan.status.value,
         "interrupted": plan.interrupted,
     }
-    if plan.stopped and plan.status is not Status.COMPLETE:
+    if plan.stopped and plan.status is not PlanStatus.COMPLETE:
         body["stopped"] = plan.stopped
     return body
 
@@ -93,15 +93,15 @@ def plan_code(plan: Plan) -> int:
     """Return 200 for a complete plan, 202 while in progress or waiting, 417 with errors."""
     if plan.errors:
         return 417
-    return 200 if plan.status is Status.COMPLETE else 202
+    return 200 if plan.status is PlanStatus.COMPLETE else 202
 
 
-def step_status(step: Step) -> Status:
+def step_status(step: Step) -> PlanStatus:
     """Return the status of a step. A canary that is held back waits, unless it has nothing
     to do.
     """
-    held = step.held and step.status in (Status.PENDING, Status.DELAYED)
-    return Status.WAITING if held else step.status
+    held = step.held and step.status in (PlanStatus.PENDING, PlanStatus.DELAYED)
+    return PlanStatus.WAITING if held else step.status
 
 
 def find_plan(view: View, name: str) -> Plan:
@@ -147,7 +147,7 @@ def _step(parent: str, step: Step, paused: Paused) -> StepBody:
         "id": _id(f"{parent}\n{step.name}"),
         "status": paused(step) or status.value,
         "name": step.name,
-        "message": _HELD if status is Status.WAITING else step.message,
+        "message": _HELD if status is PlanStatus.WAITING else step.message,
     }
 
 

@@ -6,15 +6,15 @@ from typing import Annotated
 from fastapi import HTTPException, Query, Response
 from typing_extensions import TypedDict
 
-from holdfast.adoption.surveyor import SOURCES, why_no_source
+from holdfast.adoption.surveyor import SOURCES, why_invalid_source
 from holdfast.api.answers import Example, as_json, commanded, documented, new_router, ok
 from holdfast.api.context import Context, Current
 from holdfast.api.routes.pod_bodies import need_instance
 from holdfast.api.server.parameters import Flag
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as cmd
 from holdfast.core.adoption.compare import compare
-from holdfast.core.adoption.status import progress, summary
-from holdfast.core.adoption.twins import why_not_finished
+from holdfast.core.adoption.status import adoption_summary, instance_adoption_states
+from holdfast.core.adoption.twins import why_twins_prevent_finish
 from holdfast.core.records.adoption import Adoption
 from holdfast.core.records.survey import OldService, Survey
 
@@ -72,10 +72,10 @@ Force = Annotated[
 async def show_adoption(context: Current) -> Response:
     """Show how far the adoption is."""
     view, record = context.view, context.view.adoption
-    message, command = summary(view) if record else ("no adoption is open", "")
+    message, command = adoption_summary(view) if record else ("no adoption is open", "")
     instances = [
         {"name": pod.name, "stage": pod.adoption.stage, "done": done, "text": words}
-        for pod, done, words in progress(view)
+        for pod, done, words in instance_adoption_states(view)
         if pod.adoption
     ]
     state = {"message": message, "command": command, "busy": bool(record and not command)}
@@ -101,7 +101,7 @@ async def plan_adoption(context: Current, source: Source = "") -> Response:
     obstacles = list(found.obstacles)
     if isinstance(old := survey.old, OldService):
         record = Adoption(source, old.scheduler, old.framework_id)
-        if why := why_not_finished(found.twins, record, context.view):
+        if why := why_twins_prevent_finish(found.twins, record, context.view):
             obstacles.append(why)
     problems = {"obstacles": obstacles, "differences": found.differences}
     return as_json({"instances": instances, **problems})
@@ -112,7 +112,7 @@ async def start_adoption(context: Current, source: Source = "", first: First = F
     """Adopt one instance after the other. To continue, `from` is not needed."""
     is_new = context.view.adoption is not None and not context.view.adoption.source
     survey = await _first_look(context, source) if is_new else None
-    return await context.execute(od.StartAdoption(source, survey, first))
+    return await context.execute(cmd.StartAdoption(source, survey, first))
 
 
 @router.post("/undo", responses=commanded("Stored", "giving db-0 back to Marathon", 400, 404))
@@ -122,16 +122,16 @@ async def undo_adoption(
     """Give instances back to the old scheduler, with all that they have written."""
     if instance:
         need_instance(context.view, instance)
-    return await context.execute(od.UndoAdoption(instance, force))
+    return await context.execute(cmd.UndoAdoption(instance, force))
 
 
 @router.post("/finish", responses=commanded("Stored", "the instances stay with Holdfast"))
 async def finish_adoption(context: Current) -> Response:
     """End the way back. The answer says how to remove the old scheduler."""
-    return await context.execute(od.FinishAdoption(""))
+    return await context.execute(cmd.FinishAdoption(""))
 
 
 async def _first_look(context: Context, source: str) -> Survey:
-    if why := why_no_source(source):
+    if why := why_invalid_source(source):
         raise HTTPException(400, f"from: {why}. Nothing was changed.")
     return await asyncio.to_thread(context.first_look, source)

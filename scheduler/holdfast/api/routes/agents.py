@@ -19,8 +19,8 @@ from holdfast.api.server.paging import (
     Paged,
     counted,
 )
-from holdfast.core.disruption.outage import Serving
-from holdfast.core.progress.evacuations import copies_on
+from holdfast.core.disruption.outage import ServingInstances
+from holdfast.core.progress.evacuations import moves_using_host
 from holdfast.core.view import View
 from holdfast.mesos.machines import AgentState, Machine
 
@@ -147,7 +147,7 @@ def agent_bodies(views: Mapping[str, View], machines: Sequence[Machine] | None) 
         moves = [
             told_of(service, text)
             for service, view in moving.items()
-            for _, text in copies_on(view, agent["host"])
+            for _, text in moves_using_host(view, agent["host"])
         ]
         agent["without_it"] = _without(serving, on_host[agent["host"]], moves)
     return sorted(agents.values(), key=lambda each: (each["zone"] or "", each["host"], each["id"]))
@@ -185,7 +185,7 @@ def _of_master(machine: Machine, roles: set[str]) -> AgentBody:
 
 def _of_records(view: View, unlisted: AgentState) -> Iterator[AgentBody]:
     def state(agent_id: str) -> AgentState:
-        return AgentState.UNREACHABLE if agent_id in view.away else unlisted
+        return AgentState.UNREACHABLE if agent_id in view.unreachable_agents else unlisted
 
     for held in reservations(view):
         yield _agent(held.agent_id, held.hostname, state(held.agent_id), held.zone, held.region)
@@ -200,7 +200,7 @@ def _volumes(service: str, view: View) -> Iterator[tuple[str, AgentVolumeBody]]:
     where = {item.id: item.agent_id for item in view.quarantined.values()}
     where |= {each.id: each.host.agent_id for each in view.duplicates.values()}
     where |= {volume.id: held.agent_id for held in reservations(view) for volume in held.volumes}
-    for each in (each for each in volumes_body(view, view.at) if "replicated" not in each):
+    for each in (each for each in volumes_body(view, view.taken_at) if "replicated" not in each):
         volume: AgentVolumeBody = {
             "id": each["id"],
             "instance": told_of(service, each["pod"] or "") or None,
@@ -224,15 +224,15 @@ def _maintenance(views: Mapping[str, View]) -> dict[str, str]:
 
 
 def _without(
-    serving: Mapping[str, Serving], there: Mapping[str, list[str]], moves: Sequence[str]
+    serving: Mapping[str, ServingInstances], there: Mapping[str, list[str]], moves: Sequence[str]
 ) -> WithoutBody:
     down = [
         told_of(service, name)
         for service, names in there.items()
-        for of_type in serving[service].among(names).values()
+        for of_type in serving[service].serving_among(names).values()
         for name in of_type
     ]
-    outages = outage_bodies({name: serving[name].without(of) for name, of in there.items()})
+    outages = outage_bodies({name: serving[name].outages_without(of) for name, of in there.items()})
     service_down = any(each["service_down"] for each in outages)
     text = "; ".join(each["text"] for each in outages if each["service_down"] == service_down)
     if service_down:

@@ -7,15 +7,21 @@ from fastapi import HTTPException, Query, Response
 from starlette.concurrency import run_in_threadpool
 from typing_extensions import TypedDict
 
-from holdfast.agent.backup.rules.trouble import Failed
+from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast.api.answers import Example, as_json, commanded, documented, new_router, ok
 from holdfast.api.context import Answer, Context, Current, Unanswered
 from holdfast.api.server.parameters import in_path
-from holdfast.core import orders as od
-from holdfast.core.backups.changed_secrets import changed_since
-from holdfast.core.backups.deletion import not_listed
-from holdfast.core.backups.repositories import emptied, gone, recorded, why_unread, with_vanished
-from holdfast.core.records.catalog import Backup, Found
+from holdfast.core import operator_commands as cmd
+from holdfast.core.backups.changed_secrets import secrets_changed_since
+from holdfast.core.backups.deletion import unlisted_backup_message
+from holdfast.core.backups.repositories import (
+    describe_read_failure,
+    emptied_folders,
+    missing_last_backups,
+    recorded_folders,
+    with_vanished_folders,
+)
+from holdfast.core.records.catalog import Backup, BackupListing
 from holdfast.service.model import ServiceSpec
 
 router = new_router("backups")
@@ -137,19 +143,19 @@ Last = Annotated[
 ]
 
 
-def backups_body(found: Found, notes: list[str]) -> BackupsBody:
-    last = found.last_of_their_data()
+def backups_body(found: BackupListing, notes: list[str]) -> BackupsBody:
+    last = found.ids_of_last_copies()
     return {
         "backups": [_body(each, last) for each in found.backups],
         "incomplete": [_body(each, last) for each in found.incomplete],
-        "unreadable": found.unreadable,
+        "unreadable": found.gap_messages,
         "unread": [
             {
                 "repository": each.repository,
                 "instance": each.instance,
-                "trouble": each.trouble.name.lower().replace("_", "-"),
+                "trouble": each.failure_kind.name.lower().replace("_", "-"),
             }
-            for each in found.unread
+            for each in found.gaps
         ],
         "notes": notes,
     }
@@ -179,12 +185,12 @@ def _body(backup: Backup, last: frozenset[str]) -> BackupBody:
     }
 
 
-async def find(context: Context) -> Found:
+async def find(context: Context) -> BackupListing:
     """Read the repositories of the service, which can take some seconds."""
     view = context.view
     found = await run_in_threadpool(context.find_backups, view.service, "")
     found = found.preferring(partial(_is_in_use, view.service))
-    return with_vanished(found, recorded(view.service, view.backups))
+    return with_vanished_folders(found, recorded_folders(view.service, view.backup_records))
 
 
 def _is_in_use(service: ServiceSpec, backup: Backup) -> bool:
@@ -199,19 +205,19 @@ async def list_backups(context: Current) -> Response:
     view = context.view
     found = await find(context)
     notes = [
-        f"repository {place.repository} has no backup {place.name} of {place.instance} any more,"
+        f"repository {place.repository} has no backup {place.section} of {place.instance} any more,"
         " although one was made. Unless you deleted it, check that no rule of the storage deletes"
         " old files"
-        for place in emptied(found, recorded(view.service, view.backups))
+        for place in emptied_folders(found, recorded_folders(view.service, view.backup_records))
     ]
     notes += (
         f"repository {each.repository}: {each.instance}: {each.why}"
-        for each in gone(found, view.service, view.results)
+        for each in missing_last_backups(found, view.service, view.results)
     )
     changed = {
         each.id: paths
         for each in found.backups
-        if (paths := changed_since(view.service, each, view.shortage))
+        if (paths := secrets_changed_since(view.service, each, view.shortage))
     }
     return as_json({**backups_body(found, notes), "changed_secrets": changed})
 
@@ -224,9 +230,9 @@ async def show_backup(context: Current, id: BackupId) -> Response:
     try:
         size = await run_in_threadpool(context.backup_store.measure, backup)
     except Failed as error:
-        why = why_unread(error, backup.repository)
+        why = describe_read_failure(error, backup.repository)
         raise HTTPException(503, f"{backup.repository} cannot be read: {why}") from None
-    body = _body(backup, found.last_of_their_data())
+    body = _body(backup, found.ids_of_last_copies())
     sizes = {"size": size.data or 0, "stored": size.stored or 0}
     return as_json({**body, **sizes, "measured": size.stored is not None})
 
@@ -244,7 +250,7 @@ async def delete_backup(context: Current, id: BackupId, last: Last = None) -> Re
         backup = _pick(found, id)
         stored = await _journal(
             context,
-            od.DeleteBackup(id, backup.instance, last=last or "", found=found),
+            cmd.DeleteBackup(id, backup.instance, last=last or "", found=found),
             f"Backup {id} was not deleted, because the scheduler could not store the command in"
             " time. The journal may show it later. Repeat the command when ZooKeeper is available.",
         )
@@ -253,8 +259,8 @@ async def delete_backup(context: Current, id: BackupId, last: Last = None) -> Re
         try:
             left = await run_in_threadpool(store.remove, backup)
         except Failed as error:
-            why = f"Backup {id} was not deleted: {why_unread(error, backup.repository)}."
-            await _journal(context, od.DeleteBackup(id, failure=why), why)
+            why = f"Backup {id} was not deleted: {describe_read_failure(error, backup.repository)}."
+            await _journal(context, cmd.DeleteBackup(id, failure=why), why)
             raise HTTPException(409, why) from None
     room = f" Its room becomes free with the next deletion in its folder: {left}." if left else ""
     if backup.stored.is_receipt:
@@ -264,15 +270,15 @@ async def delete_backup(context: Current, id: BackupId, last: Last = None) -> Re
     return as_json({"message": f"Backup {id} of {backup.instance} was deleted{where}.{room}"})
 
 
-async def _journal(context: Context, command: od.DeleteBackup, unanswered: str) -> Answer:
+async def _journal(context: Context, command: cmd.DeleteBackup, unanswered: str) -> Answer:
     try:
         return await context.ask(command)
     except Unanswered:  # its own words say that the command is carried out later
         raise Unanswered(unanswered) from None
 
 
-def _pick(found: Found, id: str) -> Backup:
-    backup = found.with_id(id)
+def _pick(found: BackupListing, id: str) -> Backup:
+    backup = found.find_by_id(id)
     if backup is None:
-        raise HTTPException(404, not_listed(found, id))
+        raise HTTPException(404, unlisted_backup_message(found, id))
     return backup

@@ -10,14 +10,14 @@ from holdfast.api.answers import Example, as_json, documented, look_up, new_rout
 from holdfast.api.context import Current
 from holdfast.api.server.parameters import in_path
 from holdfast.core.plans.backup_runs import (
-    CAVEAT_WORDS,
+    CAVEAT_MESSAGES,
     RunOutcome,
-    outcome,
+    describe_backup_result,
     result_since,
-    result_words,
+    summarize_run,
 )
-from holdfast.core.records.runs import Result, ResultCode, Run, RunLog
-from holdfast.core.tasks.backup_end import trouble_of
+from holdfast.core.records.backup_runs import BackupResult, BackupRun, BackupRunLog, ResultCode
+from holdfast.core.tasks.backup_end import failure_code_of
 from holdfast.core.view import View
 from holdfast.service.model import backup_task
 
@@ -118,10 +118,14 @@ async def show_outcome(context: Current, plan: RunPlan, run: RunNumber) -> Respo
     return as_json(_outcome(plan, number, _summed(view, plan, results)))
 
 
-def _logs(view: View) -> dict[str, RunLog]:
+def _logs(view: View) -> dict[str, BackupRunLog]:
     """Return those of the plans that svc.yml has: the core may not have dropped the others yet."""
     names = {backup.name for _, backup in view.service.backups.values()}
-    return {plan: view.runs[plan] for plan in sorted(view.runs) if plan.partition("-")[2] in names}
+    return {
+        plan: view.backup_runs[plan]
+        for plan in sorted(view.backup_runs)
+        if plan.partition("-")[2] in names
+    }
 
 
 def _names(view: View, plan: str) -> list[str]:
@@ -129,12 +133,12 @@ def _names(view: View, plan: str) -> list[str]:
     return [f"{pod.type}-{index}" for index in range(pod.count)]
 
 
-def _summed(view: View, plan: str, results: dict[str, Result]) -> RunOutcome:
+def _summed(view: View, plan: str, results: dict[str, BackupResult]) -> RunOutcome:
     _, backup = view.service.backups[backup_task(plan.partition("-")[2])]
-    return outcome(results, for_all=bool(backup.member))
+    return summarize_run(results, for_all=bool(backup.member))
 
 
-def _run(view: View, log: RunLog, run: Run) -> RunBody:
+def _run(view: View, log: BackupRunLog, run: BackupRun) -> RunBody:
     names = filter(run.covers, _names(view, log.plan))
     results = {name: run.result(view.results.get((log.plan, name))) for name in names}
     return {
@@ -153,23 +157,27 @@ def _outcome(plan: str, number: int, summed: RunOutcome) -> OutcomeBody:
     return {
         "plan": plan,
         "run": number,
-        "status": ended if summed.over else "running",
-        "errors": [f"{name}: {result_words(each)}" for name, each in summed.missing()],
+        "status": ended if summed.is_over else "running",
+        "errors": [
+            f"{name}: {describe_backup_result(each)}" for name, each in summed.failed_instances()
+        ],
         "instances": [_result(name, each) for name, each in summed.results.items()],
     }
 
 
-def _result(name: str, result: Result) -> ResultBody:
-    failed = result.trouble and not result.code.is_good
+def _result(name: str, result: BackupResult) -> ResultBody:
+    failed = result.failure_code and not result.code.is_good
     return {
         "instance": name,
         "run": result.run,
         "result": result.code.value,
         "backup": result.backup_id or None,
-        "trouble": trouble_of(result.trouble).name.lower().replace("_", "-") if failed else None,
-        "message": result_words(result),
+        "trouble": failure_code_of(result.failure_code).name.lower().replace("_", "-")
+        if failed
+        else None,
+        "message": describe_backup_result(result),
         "warnings": [
-            {"code": each.code, "message": CAVEAT_WORDS[each]}
+            {"code": each.code, "message": CAVEAT_MESSAGES[each]}
             for each in caveats_in(result.caveats)
         ],
         "tries": result.tries,

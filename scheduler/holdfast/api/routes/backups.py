@@ -5,9 +5,9 @@ from fastapi import HTTPException, Response
 from holdfast.api.answers import commanded, new_router
 from holdfast.api.context import Context, Current
 from holdfast.api.routes.backup_list import BackupId, find
-from holdfast.core import orders as od
-from holdfast.core.backups.deletion import not_listed
-from holdfast.core.records.catalog import Backup, Found
+from holdfast.core import operator_commands as cmd
+from holdfast.core.backups.deletion import unlisted_backup_message
+from holdfast.core.records.catalog import Backup, BackupListing
 from holdfast.service.model import backup_task, trial_plan
 
 router = new_router("backups")
@@ -23,7 +23,7 @@ async def verify_backup(context: Current, id: BackupId) -> Response:
     The plan `verify-NAME` shows the progress, and `/v1/backups` the result.
     """
     backup = pick_supported(await find(context), id)
-    command = od.VerifyBackup(backup.instance, backup.name, backup.id, backup.stored.data_classes)
+    command = cmd.VerifyBackup(backup.instance, backup.name, backup.id, backup.stored.data_classes)
     return await context.execute(command)
 
 
@@ -34,10 +34,10 @@ async def need_backup_to_verify(context: Context, plan: str) -> None:
     """
     view = context.view
     for _, backup in view.service.backups.values():
-        record = view.backups.get(backup_task(backup.name))
-        if plan == trial_plan(backup.name) and not (record and record.existing):
+        record = view.backup_records.get(backup_task(backup.name))
+        if plan == trial_plan(backup.name) and not (record and record.last_existing_by_instance):
             found = await find(context)
-            if not found.unread and all(each.name != backup.name for each in found.backups):
+            if not found.gaps and all(each.name != backup.name for each in found.backups):
                 raise HTTPException(
                     409,
                     f"There is no backup {backup.name} yet that could be verified. Nothing was"
@@ -45,15 +45,15 @@ async def need_backup_to_verify(context: Context, plan: str) -> None:
                 )
 
 
-def pick(found: Found, id: str) -> Backup:
+def pick(found: BackupListing, id: str) -> Backup:
     """Return the backup with that id. Raises HTTPException without one."""
     for backup in found.backups:
         if backup.id == id:
             return backup
-    raise HTTPException(404, not_listed(found, id))
+    raise HTTPException(404, unlisted_backup_message(found, id))
 
 
-def pick_supported(found: Found, id: str) -> Backup:
+def pick_supported(found: BackupListing, id: str) -> Backup:
     """Return the backup with that id. Raises HTTPException unless this release can read it."""
     backup = pick(found, id)
     if backup.unsupported:

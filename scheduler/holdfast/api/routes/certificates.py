@@ -9,7 +9,7 @@ from typing_extensions import TypedDict
 from holdfast.api.answers import Example, as_json, commanded, new_router, ok
 from holdfast.api.context import Current
 from holdfast.api.server.parameters import Flag
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as cmd
 from holdfast.core.launch.secrets import certificate_expiry
 from holdfast.core.view import View
 
@@ -68,9 +68,9 @@ def _certificates(view: View) -> Iterator[CertificateBody]:
             expires = certificate_expiry(view.configs, pod.type, task)
             if expires is None or task.dead:
                 continue
-            signer = task.certified.signer if task.certified else ""
+            signer = task.certificates.signer if task.certificates else ""
             current = view.signer is None or signer == view.signer.id
-            if current and view.signer is not None and view.signer.above:
+            if current and view.signer is not None and view.signer.earlier_expiring_issuer:
                 expires = min(expires, view.signer.trusted_until)
             yield {
                 "pod": name,
@@ -100,5 +100,5 @@ async def rotate_authority(context: Current, force: Force = False) -> Response:
 
     Refused while a task has a certificate from before the last step, unless `force` is true.
     """
-    command = od.RotateCertificates("own", force=force)
+    command = cmd.RotateCertificates("own", force=force)
     return await context.execute(command)

@@ -110,6 +110,6 @@ def _answer(context: Context) -> Response:
     vitals = context.vitals()
     name = context.framework.name if context.service is None else views[0].service.name
     judged = [judge_running(view, vitals) for view in views]
-    now = vitals.now or max((view.at for view in views), default=time.time())
-    policy = views[0].policy_in_force.site if views else context.source.view.policy.site
+    now = vitals.now or max((view.taken_at for view in views), default=time.time())
+    policy = views[0].policy_in_force.site if views else context.source.view.admission_policy.site
     return as_json(make_report(name, Scope.RUNNING, judged, policy or NO_POLICY, now))

@@ -18,7 +18,12 @@ from holdfast.api.server.paging import (
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.remedies.remedy import Remedy
 from holdfast.core.conditions.scheduler import of_scheduler
-from holdfast.core.conditions.summary import Verdict, in_order, of_service, verdict
+from holdfast.core.conditions.summary import (
+    ServiceHealth,
+    of_service,
+    service_health,
+    sorted_for_display,
+)
 from holdfast.printed_commands import of_its_service
 
 router = new_router("monitoring")
@@ -95,7 +100,7 @@ def of_the_scheduler(context: Context) -> Found:
     """Return the conditions of the scheduler of the request."""
     view = context.source.view
     found = of_scheduler(view.services.values(), view.connected, context.vitals())
-    return [("", each) for each in in_order(found)]
+    return [("", each) for each in sorted_for_display(found)]
 
 
 def of_request(context: Context, own: Mapping[str, Iterable[Condition]] | None = None) -> Found:
@@ -106,16 +111,16 @@ def of_request(context: Context, own: Mapping[str, Iterable[Condition]] | None =
         own = {view.service.name: of_service(view, vitals) for view in context.views.values()}
     found = [*of_the_scheduler(context)]
     for name, its in own.items():
-        found += ((name, each) for each in in_order(its))
+        found += ((name, each) for each in sorted_for_display(its))
     return sorted(found, key=lambda each: -each[1].severity)
 
 
 def conditions_body(name: str, found: Found, most: int = MOST_OF_A_CODE) -> ConditionsBody:
     """Return the verdict on the service or framework of that name, with its conditions."""
-    result = verdict([each for _, each in found])
-    if result is Verdict.UNINSTALLED and found[0][0] != name:  # only one of many services is
-        result = Verdict.CHANGING
-    return {"verdict": result.value, "summary": f"{name} {result.words}", **listed(found, most)}
+    result = service_health([each for _, each in found])
+    if result is ServiceHealth.UNINSTALLED and found[0][0] != name:  # only one of many services is
+        result = ServiceHealth.CHANGING
+    return {"verdict": result.value, "summary": f"{name} {result.phrase}", **listed(found, most)}
 
 
 def listed(found: Found, most: int = MOST_OF_A_CODE) -> ListedBody:

@@ -90,12 +90,12 @@ def choice(view: View, client: ClientSpec, instance: str | None, leaders: Leader
     running = {name: task for name in names if (task := _running(view, name, client.task))}
 
     def is_ready(name: str) -> bool:
-        serves = view.upkeep.down.get(name, True) and not view.upkeep.doubts(name)
+        serves = view.maintenance.down.get(name, True) and not view.maintenance.may_not_serve(name)
         return running[name].running and serves
 
     if instance is not None:
         look_up(f"instance of {client.pod}", instance, dict.fromkeys(names))
-        role = view.roles.get(client.leader or "")
+        role = view.endpoint_roles.get(client.leader or "")
         leader = role.leader if role is not None else None
     else:
         if not running:
@@ -137,7 +137,7 @@ def _running(view: View, instance: str, name: str) -> Task | None:
 
 def _no_clients(view: View) -> str:
     service = view.service
-    if view.held:
+    if view.ready_made_update_waits:
         return (
             f"The definition that {service.name} runs with names no client. The ready-made one of"
             " this release does, and waits for your update: `holdfast status` says how. Until"

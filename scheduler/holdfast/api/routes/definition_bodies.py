@@ -263,10 +263,10 @@ def _refusing() -> Iterator[None]:
 def _admitted(context: Context, hosted: Hosted) -> ServiceSpec:
     """Read the definition of one of many services. Raises ServiceError."""
     framework, source = context.framework, context.source
-    spec = framework.service(hosted)
+    spec = framework.parse_hosted_service(hosted)
     running = source.view.services.get(spec.name)
     former = Former(running.service) if running is not None else None
-    policy = replace(source.view.policy, task_users=framework.task_users)
+    policy = replace(source.view.admission_policy, task_users=framework.task_users)
     if running is not None:  # the core judges it, which knows what the service may go back to
         policy = replace(policy, site=None)
     require_admission(spec, former, Source.MULTI, policy)

@@ -13,7 +13,7 @@ from holdfast.api.answers import Example
 from holdfast.api.context import Context
 from holdfast.api.routes.definition_bodies import UNCHANGED, Unusable
 from holdfast.api.server.parameters import Flag
-from holdfast.core.instances.unchecked_images import types_that_ran
+from holdfast.core.instances.unchecked_images import types_with_proven_image
 from holdfast.core.updates.images import earlier_definitions
 from holdfast.images.errors import StillScanning
 from holdfast.inputs.problems import Problem
@@ -101,8 +101,8 @@ def _pinned(
     view = context.source.view
     running = view.services.get(spec.name)
     earlier = () if running is None else earlier_definitions(running)
-    has_run = () if running is None else types_that_ran(running, spec)
-    policy = view.policy.site or NO_POLICY
+    has_run = () if running is None else types_with_proven_image(running, spec)
+    policy = view.admission_policy.site or NO_POLICY
     found = context.images.check(
         spec,
         earlier,

@@ -30,17 +30,21 @@ from holdfast.api.routes.revisions import CHANGES, recipe_of
 from holdfast.api.routes.setting_origins import OriginBody, origin_bodies
 from holdfast.api.routes.tool_folders import require_tool_folders
 from holdfast.api.server.parameters import Flag, between
-from holdfast.core import orders as od
-from holdfast.core.adoption.status import in_adoption
-from holdfast.core.framework.external_volumes import still_written
-from holdfast.core.framework.guard import cannot_be_hosted
+from holdfast.core import operator_commands as cmd
+from holdfast.core.adoption.status import preview_during_adoption
+from holdfast.core.framework.external_volumes import why_second_writer
+from holdfast.core.framework.guard import why_definition_refused
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.offers.versioned_keys import keys_without_effect
-from holdfast.core.triggers.preview import with_runs
+from holdfast.core.triggers.preview import with_triggered_plans
 from holdfast.core.updates.leader_preview import with_leaders_last
-from holdfast.core.updates.present_preview import preview_now
-from holdfast.core.updates.risks import risks
-from holdfast.core.updates.update import as_ordered, new_keys_too_new, order_refused
+from holdfast.core.updates.risks import data_risk_warnings
+from holdfast.core.updates.state_preview import preview_in_current_state
+from holdfast.core.updates.update import (
+    added_keys_too_new_for_master,
+    definition_for_command,
+    update_command_refusals,
+)
 from holdfast.core.view import View
 from holdfast.inputs.problems import Problem
 from holdfast.service.changed_values import Change, changed_values
@@ -139,26 +143,28 @@ async def check_definition(
     if cannot is not None:
         return as_json(_check_body([cannot]))
     hostnames = unkept_hostnames(view.service if view else None, spec)
-    too_new = new_keys_too_new(view, spec, context.subject.master_version)
+    too_new = added_keys_too_new_for_master(view, spec, context.subject.master_version)
     ignored = () if too_new else keys_without_effect(spec, context.subject.master_version)
     doubts = (*unchecked, *volume_warnings(spec), *hostnames, *ignored)
     warnings = [_problem(each) for each in doubts]
     found = {"images": list(image_bodies(spec)), "warnings": warnings}
     images = {key: value for key, value in found.items() if value}
     if view is None:
-        body = _check_body(too_new, pods=with_runs(preview_update({}, spec), None, spec))
+        body = _check_body(too_new, pods=with_triggered_plans(preview_update({}, spec), None, spec))
         return as_json({**body, **images})
-    spec = as_ordered(view, spec)
-    refused = order_refused(view, spec, view.policy)
+    spec = definition_for_command(view, spec)
+    refused = update_command_refusals(view, spec, view.admission_policy)
     if refused:
         paths = [problem.path for problem in refused]
         body = _check_body(too_new + refused, pods=refused_update(view.service, paths))
     elif too_new:
         body = _check_body(too_new)
     else:
-        on_data = risks(view, spec, view.roles)
-        pods = with_leaders_last(preview_now(view, spec), view, spec)
-        body = _check_body((), on_data, in_adoption(with_runs(pods, view, spec), view))
+        on_data = data_risk_warnings(view, spec, view.endpoint_roles)
+        pods = with_leaders_last(preview_in_current_state(view, spec), view, spec)
+        body = _check_body(
+            (), on_data, preview_during_adoption(with_triggered_plans(pods, view, spec), view)
+        )
     new = Recipe(spec, hosted.yaml, hosted.environment, None if hosted.yaml else settings)
 
     def compare() -> tuple[list[Change], list[OriginBody]]:
@@ -244,7 +250,7 @@ async def update_service(
     await require_tool_folders(context, spec)
     by = caller.get()
     future = context.source.order(
-        lambda id_: od.DefineService(
+        lambda id_: cmd.DefineService(
             id_, hosted, spec, by, former, settings=settings, rollback=revision
         )
     )
@@ -268,7 +274,7 @@ async def _wanted(
 
 def _compared(view: FrameworkView, spec: ServiceSpec) -> Compared:
     """Return what a definition that was given to the framework is compared with."""
-    cannot = cannot_be_hosted(spec.name, spec, view.services, view.uninstall is not None)
-    path = "pods" if cannot and cannot == still_written(spec, view.services) else "name"
+    cannot = why_definition_refused(spec.name, spec, view.services, view.uninstall is not None)
+    path = "pods" if cannot and cannot == why_second_writer(spec, view.services) else "name"
     problem = Problem(0, path, cannot) if cannot else None
     return view.services.get(spec.name), f"service/{service_key(spec.name)}", problem

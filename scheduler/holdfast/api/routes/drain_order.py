@@ -3,13 +3,17 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from holdfast.core.disruption.disruption_budget import BudgetExceeded, too_many, wanted
+from holdfast.core.disruption.disruption_budget import (
+    BudgetExceeded,
+    find_budget_excess,
+    wanted_by_type,
+)
 from holdfast.core.disruption.disruption_check import DisruptionAction
-from holdfast.core.disruption.outage import Outage, Serving
+from holdfast.core.disruption.outage import Outage, ServingInstances
 from holdfast.core.instances.outside_volumes import why_stop_erases
 from holdfast.core.instances.ownership import why_not_ours
-from holdfast.core.progress.evacuations import needs_of_moves
-from holdfast.core.progress.storage_hosts import copies_held, stopped_writes
+from holdfast.core.progress.evacuations import reasons_moves_need_host
+from holdfast.core.progress.storage_hosts import storage_host_warnings, write_stop_warnings
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of
@@ -62,26 +66,26 @@ def check(view: View, hosts: Sequence[str]) -> Check:
     names = [name for of_host in there.values() for name in of_host]
     problems = [
         str(broken)
-        for pod_type in wanted(view.service, names)
+        for pod_type in wanted_by_type(view.service, names)
         if (broken := _broken(view, [n for n in names if type_of(n) == pod_type]))
     ]
-    refused = view.upkeep.refused
+    refused = view.maintenance.refused_stops
     problems += [
         f"the disruption check of {name} does not allow stopping it: {refused[name].why}"
         for name in names
         if name in refused and refused[name].action in _KEEP_THE_DATA
     ]
-    moving = {host: needs_of_moves(view, host) for host in hosts}
+    moving = {host: reasons_moves_need_host(view, host) for host in hosts}
     problems += [text for texts in moving.values() for text in texts]
-    problems += (*stopped_writes(view, hosts), *_must_not_stop(view, names))
-    known = {*view.evacuations, *(host for host, _ in copies_held(view, hosts))}
+    problems += (*write_stop_warnings(view, hosts), *_must_not_stop(view, names))
+    known = {*view.evacuations, *(host for host, _ in storage_host_warnings(view, hosts))}
     return Check(
-        pods=tuple(name for name in names if view.upkeep.down.get(name, True)),
-        down=tuple(sorted(name for name, serves in view.upkeep.down.items() if not serves)),
+        pods=tuple(name for name in names if view.maintenance.down.get(name, True)),
+        down=tuple(sorted(name for name, serves in view.maintenance.down.items() if not serves)),
         problems=tuple(problems),
         unknown=tuple(h for h in hosts if not (there[h] or moving[h] or h in known)),
-        outages=tuple(serving_in(view).without(names)),
-        unready=tuple(sorted(set(view.upkeep.unready) - set(names))),
+        outages=tuple(serving_in(view).outages_without(names)),
+        unready=tuple(sorted(set(view.maintenance.unready) - set(names))),
     )
 
 
@@ -93,11 +97,11 @@ def _must_not_stop(view: View, names: Iterable[str]) -> Iterator[str]:
             yield why
 
 
-def serving_in(view: View) -> Serving:
+def serving_in(view: View) -> ServingInstances:
     """Return the instances that serve."""
-    upkeep = view.upkeep
-    doubted = {*upkeep.going, *upkeep.unready, *upkeep.overdue}
-    return Serving(view.service, view.pods, upkeep.down, doubted, view.roles)
+    upkeep = view.maintenance
+    doubted = {*upkeep.may_go_down, *upkeep.unready, *upkeep.overdue_reports}
+    return ServingInstances(view.service, view.pods, upkeep.down, doubted, view.endpoint_roles)
 
 
 def order(views: Mapping[str, View], hosts: Iterable[str]) -> Order:
@@ -118,10 +122,10 @@ def order(views: Mapping[str, View], hosts: Iterable[str]) -> Order:
 
     def problems(batch: Sequence[str]) -> Iterator[str]:
         for service, view in views.items():
-            broken = too_many(view.service, lambda _: {}, names_on(batch, service))
+            broken = find_budget_excess(view.service, lambda _: {}, names_on(batch, service))
             if broken:
                 yield told_of(service, str(broken))
-            writes = stopped_writes(view, batch, as_it_is=False)
+            writes = write_stop_warnings(view, batch, use_current_state=False)
             for why in (*writes, *_must_not_stop(view, names_on(batch, service))):
                 yield told_of(service, why)
 
@@ -130,7 +134,7 @@ def order(views: Mapping[str, View], hosts: Iterable[str]) -> Order:
         return [
             (service, type_of(role.leader))
             for service, view in views.items()
-            for role in view.roles.values()
+            for role in view.endpoint_roles.values()
             if role.leader is not None and role.leader in there[host][service]
         ]
 
@@ -140,7 +144,7 @@ def order(views: Mapping[str, View], hosts: Iterable[str]) -> Order:
 
     def rank(host: str) -> tuple[bool, int, str, str]:
         names = [(service, name) for service, of_it in there[host].items() for name in of_it]
-        down = any(views[service].upkeep.down.get(name) is False for service, name in names)
+        down = any(views[service].maintenance.down.get(name) is False for service, name in names)
         return not down, len(leaders_on(host)), zone[host], host
 
     never = {host: found for host in there if (found := next(problems([host]), None))}
@@ -159,7 +163,7 @@ def order(views: Mapping[str, View], hosts: Iterable[str]) -> Order:
     for service, view in views.items():
         first = names_on(batches[0], service) if batches else []
         if _broken(view, first):
-            others = sorted(n for n in view.upkeep.down if n not in first)
+            others = sorted(n for n in view.maintenance.down if n not in first)
             waits_for += [told_of(service, name) for name in others]
     return Order(
         batches=tuple(
@@ -186,10 +190,12 @@ def told_of(service: str, text: str) -> str:
 
 def _broken(view: View, names: Sequence[str]) -> BudgetExceeded | None:
     def down_of(pod_type: str) -> dict[str, bool]:
-        return {name: s for name, s in view.upkeep.down.items() if type_of(name) == pod_type}
+        return {name: s for name, s in view.maintenance.down.items() if type_of(name) == pod_type}
 
-    upkeep = view.upkeep
-    return too_many(view.service, down_of, names, upkeep.going, upkeep.unready, upkeep.overdue)
+    upkeep = view.maintenance
+    return find_budget_excess(
+        view.service, down_of, names, upkeep.may_go_down, upkeep.unready, upkeep.overdue_reports
+    )
 
 
 def _on(view: View, host: str) -> list[Pod]:
@@ -198,7 +204,7 @@ def _on(view: View, host: str) -> list[Pod]:
 
 
 def _names_on(view: View, host: str) -> list[str]:
-    of_type = wanted(view.service, (pod.name for pod in _on(view, host)))
+    of_type = wanted_by_type(view.service, (pod.name for pod in _on(view, host)))
     return [name for names in of_type.values() for name in names]
 
 

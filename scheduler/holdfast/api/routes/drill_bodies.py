@@ -6,8 +6,8 @@ from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example
 from holdfast.core.drills import checker
-from holdfast.core.drills.prospect import Prospect
-from holdfast.core.records.drills import Check, DrillRun, Writes
+from holdfast.core.drills.preview import DrillPreview
+from holdfast.core.records.drills import DrillCheck, DrillRun, WriteRange
 from holdfast.core.view import View
 from holdfast.service.drills.scenarios import KEYS_OF
 from holdfast.service.drills.schedule import WEEKDAYS
@@ -173,11 +173,11 @@ class DrillStatusBody(TypedDict):
 
 
 def drill_status(view: View) -> DrillStatusBody:
-    ended = [each for each in view.drills if not each.is_running]
+    ended = [each for each in view.drill_runs if not each.is_running]
     return {
         "enabled": view.service.drills is not None,
         "schedule": _schedule(view),
-        "running": run_summary(view.drill) if view.drill else None,
+        "running": run_summary(view.running_drill) if view.running_drill else None,
         "last": run_summary(ended[-1]) if ended else None,
     }
 
@@ -192,7 +192,7 @@ def _schedule(view: View) -> DrillScheduleBody | None:
         "weekdays": [WEEKDAYS[day][:3] for day in schedule.weekdays],
         "timezone": schedule.timezone,
         "drills": list(schedule.drills),
-        "waits_for": view.drill_wait,
+        "waits_for": view.drill_wait_reason,
     }
 
 
@@ -203,13 +203,13 @@ def parameters_of(drill: DrillSpec) -> list[str]:
     return [name for name in has if has[name]]
 
 
-def drill_body(view: View, prospect: Prospect) -> DrillBody:
+def drill_body(view: View, prospect: DrillPreview) -> DrillBody:
     spec = prospect.spec
-    last = next((each for each in reversed(view.drills) if each.name == spec.name), None)
+    last = next((each for each in reversed(view.drill_runs) if each.name == spec.name), None)
     return {
         "name": spec.name,
         "fault": spec.fault.value,
-        "description": prospect.words,
+        "description": prospect.description,
         "instances": [each.instance for each in prospect.targets],
         "hosts": list(prospect.hosts),
         "zone": prospect.zone,
@@ -219,13 +219,13 @@ def drill_body(view: View, prospect: Prospect) -> DrillBody:
         "only_copy": prospect.only_copy,
         "takes": parameters_of(spec),
         "obstacles": [{"kind": each.kind.value, "text": each.text} for each in prospect.obstacles],
-        "notes": list(prospect.notes),
+        "notes": list(prospect.warnings),
         "last": run_summary(last) if last else None,
     }
 
 
 def run_summary(run: DrillRun) -> DrillRunSummaryBody:
-    figures = checker.figures(run)
+    figures = checker.drill_figures(run)
     return {
         "id": run.id,
         "drill": run.name,
@@ -245,9 +245,9 @@ def run_summary(run: DrillRun) -> DrillRunSummaryBody:
             "unanswered": figures.unanswered,
             "lost": figures.lost,
             "longest_gap": _rounded(figures.longest_gap),
-            "noticed": _rounded(figures.noticed),
-            "told": _rounded(figures.told),
-            "well": _rounded(figures.well),
+            "noticed": _rounded(figures.seconds_until_noticed),
+            "told": _rounded(figures.seconds_until_notified),
+            "well": _rounded(figures.seconds_until_recovered),
         },
     }
 
@@ -257,7 +257,7 @@ def _rounded(seconds: float | None) -> float | None:
 
 
 def run_body(view: View, run: DrillRun) -> DrillRunBody:
-    gap = max(checker.gaps_of(run), key=lambda each: each.seconds, default=None)
+    gap = max(checker.gaps_since_fault(run), key=lambda each: each.seconds, default=None)
     site = view.drill_site
     return {
         **run_summary(run),
@@ -286,7 +286,7 @@ def run_body(view: View, run: DrillRun) -> DrillRunBody:
         ],
         "checks": [
             {"check": each.check.value, "passed": each.passed, "text": each.text, "at": each.at}
-            for each in sorted(run.findings, key=lambda each: list(Check).index(each.check))
+            for each in sorted(run.findings, key=lambda each: list(DrillCheck).index(each.check))
         ],
         "timeline": [
             {"at": each.at, "kind": each.kind.value, "text": each.text}
@@ -295,5 +295,5 @@ def run_body(view: View, run: DrillRun) -> DrillRunBody:
     }
 
 
-def _writes(each: Writes) -> WritesBody:
+def _writes(each: WriteRange) -> WritesBody:
     return {"first": each.first, "last": each.last, "began": each.began, "ended": each.ended}

@@ -21,9 +21,9 @@ from holdfast.api.routes.drill_bodies import (
 from holdfast.api.routes.endpoints import OwnAnswer
 from holdfast.api.routes.pod_bodies import need_instance
 from holdfast.api.server.parameters import between, in_path
-from holdfast.core import orders as od
-from holdfast.core.drills.prospect import prospect
-from holdfast.core.drills.rails import Moments
+from holdfast.core import operator_commands as cmd
+from holdfast.core.drills.preview import preview_drill
+from holdfast.core.drills.safety_rules import BusyServiceCache
 from holdfast.core.errors import CommandRefused
 from holdfast.core.records.drills import KEPT_RUNS
 
@@ -73,12 +73,12 @@ async def _order(
     instance: Instance = None,
     seconds: For = None,
     only_copy: OnlyCopy = None,
-) -> od.RunDrill:
+) -> cmd.RunDrill:
     """Return the command that the request describes. Raises HTTPException."""
     view = context.view
     for each in (*([] if instance is None else [instance]), *(only_copy or ())):
         need_instance(view, each)
-    order = od.RunDrill(name, instance or "", seconds or 0, tuple(only_copy or ()))
+    order = cmd.RunDrill(name, instance or "", seconds or 0, tuple(only_copy or ()))
     drills = view.service.drills
     if drills is None:
         return order  # the core says that drills are off
@@ -91,16 +91,17 @@ async def _order(
     return order
 
 
-Order = Annotated[od.RunDrill, Depends(_order)]
+Order = Annotated[cmd.RunDrill, Depends(_order)]
 
 
-def _checked(context: Context, orders: list[od.RunDrill]) -> list[DrillBody]:
+def _checked(context: Context, orders: list[cmd.RunDrill]) -> list[DrillBody]:
     views, view = context.source.view.services, context.view
     assert context.service is not None
-    moments = Moments(views)
+    moments = BusyServiceCache(views)
     try:
         return [
-            drill_body(view, prospect(views, context.service, each, moments)) for each in orders
+            drill_body(view, preview_drill(views, context.service, each, moments))
+            for each in orders
         ]
     except CommandRefused as refused:
         raise HTTPException(STATUS[refused.outcome], str(refused)) from None
@@ -113,10 +114,10 @@ async def list_drills(context: Current, own: OwnAnswer) -> Response:
         return own
     view = context.view
     known = view.service.drills.scenarios if view.service.drills else ()
-    orders = [od.RunDrill(each.name) for each in known]
+    orders = [cmd.RunDrill(each.name) for each in known]
     body: DrillsBody = {
         "service": view.service.name,
-        "at": view.at,
+        "at": view.taken_at,
         **drill_status(view),
         "drills": await context.computed(lambda: _checked(context, orders)),
     }
@@ -157,10 +158,10 @@ async def stop_drill(
     ] = None,
 ) -> Response:
     """Undo the fault of the drill under way. It still reads back what was written."""
-    running = context.view.drill
+    running = context.view.running_drill
     if id is not None and (running is None or running.id != id):
         return as_json({"message": "that run is not under way; nothing was changed"}, 208)
-    return await context.execute(od.StopDrill(""))
+    return await context.execute(cmd.StopDrill(""))
 
 
 @router.post(
@@ -178,21 +179,23 @@ async def dismiss_drill(
     view = context.view
     if drill is not None:
         known = view.service.drills.scenarios if view.service.drills else ()
-        need("drill", drill, {*(each.name for each in known), *(run.name for run in view.drills)})
-    return await context.execute(od.DismissDrill(drill or ""))
+        need(
+            "drill", drill, {*(each.name for each in known), *(run.name for run in view.drill_runs)}
+        )
+    return await context.execute(cmd.DismissDrill(drill or ""))
 
 
 @router.get("/drills/runs", responses={200: ok(DrillRunsBody)})
 async def list_drill_runs(context: Current) -> Response:
     """List the runs that are kept, with their results and figures."""
-    return as_json({"runs": [run_summary(each) for each in context.view.drills]})
+    return as_json({"runs": [run_summary(each) for each in context.view.drill_runs]})
 
 
 @router.get("/drills/runs/{id}", responses=documented(ok(DrillRunBody), 404))
 async def show_drill_run(context: Current, id: RunId) -> Response:
     """Show the report of a run: its checks, its timeline, and the writes of its probe."""
     view = context.view
-    run = next((each for each in view.drills if each.id == id), None)
+    run = next((each for each in view.drill_runs if each.id == id), None)
     if run is None:
         raise HTTPException(404, f"There is no run {id[:40]!r}; the last {KEPT_RUNS} are kept.")
     return as_json(run_body(view, run))

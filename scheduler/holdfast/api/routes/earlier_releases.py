@@ -79,8 +79,8 @@ def dangers(view: View, actions: Iterable[ProposedCommand]) -> Iterator[str]:
     """Yield a warning for each pod type of which more than `max-unavailable` instances would be
     without data. Instances that are being replaced count, too.
     """
-    proposed = {action.target for action in actions if action.order == REPLACE_POD}
-    begun = {name for name, pod in view.pods.items() if pod.replaced is not None}
+    proposed = {action.target for action in actions if action.verb == REPLACE_POD}
+    begun = {name for name, pod in view.pods.items() if pod.predecessor is not None}
     for spec in view.service.pods:
         empty = sorted(name for name in proposed | begun if type_of(name) == spec.type)
         if spec.volumes and len(empty) > spec.max_unavailable and not proposed.isdisjoint(empty):

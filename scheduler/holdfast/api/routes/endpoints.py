@@ -20,9 +20,9 @@ from holdfast.api.answers import (
 )
 from holdfast.api.context import Current
 from holdfast.api.server.parameters import Flag, PodName, in_path
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as cmd
 from holdfast.core.framework.shared_names import backend_name
-from holdfast.core.records.addresses import values
+from holdfast.core.records.addresses import address_variables
 from holdfast.core.view import View
 from holdfast.discovery import forms, instances
 from holdfast.discovery.basis import Basis, basis_of
@@ -140,7 +140,7 @@ async def set_leader(context: Current, name: EndpointName, pod: PodName) -> Resp
     know which one was elected. Refused unless the instance says that it leads.
     """
     need("endpoint", name, endpoint_names(context.view))
-    return await context.execute(od.SetLeader(name, pod))
+    return await context.execute(cmd.SetLeader(name, pod))
 
 
 @shared.get("/names", responses={200: ok(NamesBody)})
@@ -193,7 +193,7 @@ def in_form(
     backends = {}
     for view, name in wanted:
         backend = backend_name(view.service.name, name)
-        shared = of_all and backend in view.clashes
+        shared = of_all and backend in view.name_clashes
         backends[backend] = () if shared else instances.serving(view, name, leaders)
     return (
         as_text(forms.haproxy(backends))
@@ -271,7 +271,9 @@ def _text(request: Request, view: View, spec: EndpointSpec) -> str:
     """Return the filled-in template; instances without an agent have no values. Raises
     HTTPException.
     """
-    facts = common_variables(view.service) | values(view.service, view.pods, view.domains)
+    facts = common_variables(view.service) | address_variables(
+        view.service, view.pods, view.domains
+    )
     known = mustache.env_values(facts, booleans=mustache.ONLY_FALSE)
     try:
         return mustache.render(spec.content, known, mustache.CONFIG)

@@ -19,10 +19,10 @@ from holdfast.api.routes.move_parameters import Settings
 from holdfast.api.routes.orphans import OrphanClass, Users, orphans_body, roles_of
 from holdfast.api.routes.volume_bodies import VolumeState
 from holdfast.api.routes.volume_list import volumes_body
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as cmd
 from holdfast.core.placement.owner import RESOURCE_ID
-from holdfast.core.progress.evacuations import emptying
-from holdfast.core.progress.storage_hosts import stopped_writes
+from holdfast.core.progress.evacuations import evacuation_progress
+from holdfast.core.progress.storage_hosts import write_stop_warnings
 from holdfast.core.view import View
 from holdfast.mesos.inventory import Inventory, NoInventory
 
@@ -80,7 +80,7 @@ async def empty_host(
     # A misspelt host would be empty at once, and the real one be switched off.
     if not force and (unchecked := await need_host(context, host)):
         raise HTTPException(503, f"{unchecked}. Nothing was changed. Repeat the command.")
-    command = od.EmptyHost(host, limit=settings.limit, max_pause=settings.max_pause)
+    command = cmd.EmptyHost(host, limit=settings.limit, max_pause=settings.max_pause)
     return await run_in_all(context, command)
 
 
@@ -106,27 +106,31 @@ def _by_records(context: Context, host: str, confirmed: bool) -> EmptiedBody:
             f"{host} is not being emptied. To begin, type `holdfast maintenance start {host}"
             " --move`.",
         )
-    found = {name: emptying(view, host) for name, view in views.items()}
+    found = {name: evacuation_progress(view, host) for name, view in views.items()}
     failed = [
         told_of(name, f"{pod} stays: {why}")
         for name, its in found.items()
-        for pod, why in its.failed.items()
+        for pod, why in its.stuck_instances.items()
     ]
     failed += (
         told_of(name, f"it may still start instances on {host}")
         for name, view in staying.items()
         if host not in view.evacuations
     )
-    failed += (told_of(name, text) for name, its in found.items() for text in its.last_copies)
-    waits = [told_of(name, text) for name, its in found.items() for text in its.waits]
+    failed += (told_of(name, text) for name, its in found.items() for text in its.last_copy_reasons)
+    waits = [told_of(name, text) for name, its in found.items() for text in its.wait_reasons]
     if why := why_blind(context, confirmed):
         waits.append(f"it is not known which instances serve ({why}): `holdfast status`")
-    waits += (told_of(n, why) for n, view in views.items() for why in stopped_writes(view, [host]))
+    waits += (
+        told_of(n, why) for n, view in views.items() for why in write_stop_warnings(view, [host])
+    )
     body: EmptiedBody = {
         "host": host,
         "of_framework": context.service is None,
         "safe": not waits and not failed,
-        "instances": [told_of(name, pod) for name, its in found.items() for pod in its.there],
+        "instances": [
+            told_of(name, pod) for name, its in found.items() for pod in its.remaining_instances
+        ],
         "waits_for": waits,
         "failed": failed,
         "moves": [each for each in move_bodies(views) if each["source"] == host],
@@ -146,7 +150,7 @@ def _others(context: Context) -> Mapping[str, View]:
 
 
 def _uses(view: View, host: str) -> bool:
-    return bool(emptying(view, host).waits)
+    return bool(evacuation_progress(view, host).wait_reasons)
 
 
 def _volumes_left(view: View, host: str) -> list[LeftVolumeBody]:
@@ -161,7 +165,7 @@ def _volumes_left(view: View, host: str) -> list[LeftVolumeBody]:
             "reason": each["reason"],
             "last_copy": each.get("last_copy"),
         }
-        for each in volumes_body(view, view.at)
+        for each in volumes_body(view, view.taken_at)
         if each["agent"] == host and each["state"] in unused
     ]
 
@@ -172,7 +176,7 @@ async def _still_there(context: Context, host: str) -> tuple[list[str], str | No
     try:
         inventory = await asyncio.to_thread(context.ask_master, roles)
     except NoInventory as problem:
-        unrecorded = any(view.link.unrecorded for view in context.views.values())
+        unrecorded = any(view.mesos_link.unrecorded_task_ids for view in context.views.values())
         doubt = f"tasks without a record may run on {host}: `holdfast orphans`"
         return [doubt] if unrecorded else [], str(problem)
     of_others = Users(_others(context))
@@ -193,6 +197,6 @@ def _not_offered(context: Context, inventory: Inventory, host: str) -> Iterator[
         yield f"the master does not know yet which volumes are on {host}"
     there = replace(inventory, held=tuple(e for e in inventory.held if e.hostname == host))
     for item in orphans_body(views, _others(context), framework, there, time.time()):
-        is_given_up = any(item["labels"].get(RESOURCE_ID) in v.given_up for v in views.values())
+        is_given_up = any(item["labels"].get(RESOURCE_ID) in v.given_up_ids for v in views.values())
         if (item["kind"], item["class"]) == ("volume", OrphanClass.FORGOTTEN) and not is_given_up:
             yield f"volume {item['name']}, which no record knows, is still on {host}"

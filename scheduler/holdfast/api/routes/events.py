@@ -14,7 +14,7 @@ from typing_extensions import TypedDict
 from holdfast.api.answers import Example, as_json, documented, new_router, ok, ok_text, said
 from holdfast.api.context import Current
 from holdfast.api.server.parameters import between, required_number
-from holdfast.engine.event_log import Event, EventLog, Kind
+from holdfast.engine.event_log import Event, EventLog, EventLogKind
 
 router = new_router("events")
 
@@ -54,7 +54,9 @@ MAX_ID = 2**63
 STREAMS = 20
 PING_SECONDS = 15
 
-KindName = Annotated[str | None, Query(description=f"Only events of this kind: {', '.join(Kind)}.")]
+KindName = Annotated[
+    str | None, Query(description=f"Only events of this kind: {', '.join(EventLogKind)}.")
+]
 Limit = Annotated[
     int, between(1, 1000), Query(description=f"Maximum number of events; default {LIMIT}.")
 ]
@@ -87,7 +89,7 @@ async def list_events(
 @router.get("/decisions", responses=documented(ok(list[DecisionBody]), 400))
 async def list_decisions(context: Current, limit: Limit = LIMIT) -> Response:
     """List the latest decisions of the scheduler with their reasons, newest first."""
-    events = context.events.before(None, limit, [Kind.DECISION])
+    events = context.events.before(None, limit, [EventLogKind.DECISION])
     return as_json([{"at": event.at, "text": event.text} for event in events])
 
 
@@ -122,7 +124,7 @@ async def stream_events(context: Current, request: Request, kind: KindName = Non
     return EventSourceResponse(stream(), ping=PING_SECONDS)
 
 
-async def follow(log: EventLog, start: int, kinds: list[Kind]) -> AsyncIterator[Event]:
+async def follow(log: EventLog, start: int, kinds: list[EventLogKind]) -> AsyncIterator[Event]:
     """Yield every event after `start`, and wait for new ones. A slow reader misses events that are
     no longer kept, so no backlog can grow.
     """
@@ -158,12 +160,12 @@ def event_body(event: Event) -> EventBody:
     }
 
 
-def _kinds(given: str | None) -> list[Kind]:
+def _kinds(given: str | None) -> list[EventLogKind]:
     if given is None:
-        return list(Kind)
+        return list(EventLogKind)
     try:
-        return [Kind(given)]
+        return [EventLogKind(given)]
     except ValueError:
         raise HTTPException(
-            400, f"There is no kind {given!r}; the kinds are {', '.join(Kind)}."
+            400, f"There is no kind {given!r}; the kinds are {', '.join(EventLogKind)}."
         ) from None

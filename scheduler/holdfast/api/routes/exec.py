@@ -12,7 +12,7 @@ from holdfast.api.routes.connect import client_of, command_of, does_not_run
 from holdfast.api.routes.pod_bodies import need_instance
 from holdfast.api.server.relay import relay
 from holdfast.api.server.sessions import NoSession
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as cmd
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import Task
 from holdfast.core.view import View
@@ -49,7 +49,7 @@ async def run_command(
         first = await operator.receive_text()
         program = _program(first) if spec is None else spec.name
         first = first if spec is None else _with_client(first, spec)
-        answer = await context.ask(od.ExecInPod(name, chosen.name, program))
+        answer = await context.ask(cmd.ExecInPod(name, chosen.name, program))
         if answer.status != 200:
             raise NoSession(answer.body["message"])
         where = (pod.reservation.agent_id, pod.executor_id, chosen.id)

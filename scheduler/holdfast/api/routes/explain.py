@@ -38,19 +38,19 @@ from holdfast.api.server.paging import (
     with_total,
 )
 from holdfast.api.server.parameters import PodName
-from holdfast.core.backups.way_back import failing_restore
-from holdfast.core.conditions.codes import ERROR, WARNING, Code
-from holdfast.core.conditions.condition import About, Condition
+from holdfast.core.backups.failing_restores import failing_restore
+from holdfast.core.conditions.codes import ERROR, WARNING, ConditionCode
+from holdfast.core.conditions.condition import Condition, SubjectType
 from holdfast.core.conditions.move_advice import move_advice
-from holdfast.core.conditions.summary import conditions
-from holdfast.core.progress.replicated import replicated_of
-from holdfast.core.records.failures import FORGOTTEN_SECONDS
+from holdfast.core.conditions.summary import all_conditions
+from holdfast.core.progress.replicated import replicated_volumes_of
+from holdfast.core.records.failures import FAILURE_SERIES_SECONDS
 from holdfast.core.view import View
 from holdfast.mesos.machines import AgentState
 
 router = new_router("pods")
 
-_OF_MOVES = (Code.MOVE_FAILED, Code.MOVE_BLOCKED, Code.MOVE_NOT_STARTED)
+_OF_MOVES = (ConditionCode.MOVE_FAILED, ConditionCode.MOVE_BLOCKED, ConditionCode.MOVE_NOT_STARTED)
 """An explanation has the move itself."""
 
 AGENTS_AT_ONCE = 50_000
@@ -126,7 +126,7 @@ async def explain_all(context: Current, page: Paged, agents: MostAgents = None) 
     For each: what it waits for, its last failure, and why each agent was refused.
     """
     view = context.view
-    found = await context.computed(lambda: conditions(view, context.vitals()))
+    found = await context.computed(lambda: all_conditions(view, context.vitals()))
     names, admitted, left_out = await context.computed(lambda: _affected(view, found, page))
     refusals = Refusals(view, await _inactive_agents(context, view, names), agents)
 
@@ -137,7 +137,7 @@ async def explain_all(context: Current, page: Paged, agents: MostAgents = None) 
             **conditions_body(view.service.name, with_service(view.service.name, found)),
             "pods": [_explanation(view, name, wrong.get(name), refusals) for name in names],
             "left_out": left_out,
-            "notes": page.notes(view.notes),
+            "notes": page.notes(view.operator_notes),
         }
         if sum(len(each["agents"]) for each in body["pods"]) > AGENTS_AT_ONCE:
             return with_total(in_pieces(body, "pods"), admitted)
@@ -154,7 +154,7 @@ async def explain(context: Current, pod: PodName, agents: MostAgents = None) -> 
     refusals = Refusals(view, await _inactive_agents(context, view, [pod]), agents)
 
     def answer() -> Response:
-        its = [each for each in conditions(view, context.vitals()) if pod in each.instances]
+        its = [each for each in all_conditions(view, context.vitals()) if pod in each.instances]
         body = _explanation(view, pod, _wrong(its).get(pod), refusals)
         return as_json({**body, **listed(with_service(view.service.name, its))})
 
@@ -178,7 +178,7 @@ def _wrong(found: Sequence[Condition]) -> dict[str, Condition]:
     return {
         each.subject.name: each
         for each in reversed(found)
-        if each.subject.about is About.INSTANCE and each.severity >= WARNING
+        if each.subject.about is SubjectType.INSTANCE and each.severity >= WARNING
         if each.code not in _OF_MOVES
     }
 
@@ -200,7 +200,7 @@ def _explanation(
         body["agents_by_rule"] = refused.by_rule
     if advice := move_advice(view, name):
         body["advice"] = advice
-    if volumes := replicated_of(view, view.pods.get(name)):
+    if volumes := replicated_volumes_of(view, view.pods.get(name)):
         near = ((each, nearest_copy(view, each)) for each in volumes)
         body["copies"] = [
             f"Volume {each.path} is in storage {each.storage}{f': {where}' if where else ''}."
@@ -217,7 +217,12 @@ class _Chosen(NamedTuple):
 
 def _affected(view: View, found: Sequence[Condition], page: Page) -> _Chosen:
     """Return a page of the instances that wait, or have failed lately."""
-    affected = {*_wrong(found), *view.explanations, *view.paused, *(g.pod for g in view.growth)}
+    affected = {
+        *_wrong(found),
+        *view.explanations,
+        *view.paused,
+        *(g.pod for g in view.proposed_growth),
+    }
     affected |= {name for name in view.pods if failing_restore(view, name)}
     affected |= {name for name in view.pods if move_in_words(view, name) or move_advice(view, name)}
     well = {each["name"] for each in recovered(view, time.time(), found)} - affected
@@ -230,12 +235,12 @@ def _affected(view: View, found: Sequence[Condition], page: Page) -> _Chosen:
 
 def recovered(view: View, now: float, found: Sequence[Condition]) -> list[RecoveredBody]:
     """Return the pod instances that serve again, and did not within the last day."""
-    failed = (pod for pod in view.pods.values() if any(task.failed for task in pod.tasks))
+    failed = (pod for pod in view.pods.values() if any(task.last_failure for task in pod.tasks))
     causes = {pod.name: cause_body(pod) for pod in failed}
     still = {name for name, each in _wrong(found).items() if each.severity >= ERROR}
     return [
         {"name": name, "cause": cause}
         for name, cause in sorted(causes.items())
-        if cause is not None and cause["over"] and now - cause["at"] < FORGOTTEN_SECONDS
+        if cause is not None and cause["over"] and now - cause["at"] < FAILURE_SERIES_SECONDS
         if name not in still
     ]

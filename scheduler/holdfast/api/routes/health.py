@@ -11,13 +11,13 @@ from holdfast.api.answers import Example, as_json, new_router, ok
 from holdfast.api.auth.access import may_read
 from holdfast.api.context import Current
 from holdfast.api.routes.conditions import ConditionsBody, conditions_body, with_service
-from holdfast.core.conditions.codes import CRITICAL, ERROR, WARNING, Code
+from holdfast.core.conditions.codes import CRITICAL, ERROR, WARNING, ConditionCode
 from holdfast.core.conditions.condition import Condition
-from holdfast.core.conditions.plans import unfinished, what_is_left
-from holdfast.core.conditions.summary import conditions
-from holdfast.core.conditions.vitals import UNKNOWN, Vitals
+from holdfast.core.conditions.plans import describe_uninstall_remains, unfinished_plans
+from holdfast.core.conditions.summary import all_conditions
+from holdfast.core.conditions.vitals import NO_VITALS, Vitals
 from holdfast.core.plans.derive import BUILT_IN, DEPLOY, RECOVERY
-from holdfast.core.records.plan import Plan, Status
+from holdfast.core.records.plan import Plan, PlanStatus
 from holdfast.core.view import View
 
 router = new_router("monitoring")
@@ -37,7 +37,7 @@ class HealthBody(ConditionsBody):
 
 WITHOUT_CREDENTIALS = "send valid credentials to see the details"
 
-_AS_RECOVERY = (Code.AGENT_UNREACHABLE, Code.UPDATE_FAILING)
+_AS_RECOVERY = (ConditionCode.AGENT_UNREACHABLE, ConditionCode.UPDATE_FAILING)
 """Critical conditions for which the status is that of their plan."""
 
 State = tuple[int, str, str]
@@ -45,17 +45,19 @@ State = tuple[int, str, str]
 
 
 def health(
-    view: View, vitals: Vitals = UNKNOWN, own: Sequence[Condition] | None = None
+    view: View, vitals: Vitals = NO_VITALS, own: Sequence[Condition] | None = None
 ) -> tuple[int, HealthBody]:
     """Return the HTTP status and the body. `own` is as in `conditions`.
 
     Messages and notes can contain output of tasks, so only callers who may read get them.
     """
-    found = conditions(view, vitals, own)
+    found = all_conditions(view, vitals, own)
     code, status, message = state_of(view, found)
     listed = conditions_body(view.service.name, with_service(view.service.name, found))
     texts = (each["text"] for each in listed["conditions"] if each["severity"] != "info")
-    notes = list(dict.fromkeys([*view.notes, *(text for text in texts if text != message)]))
+    notes = list(
+        dict.fromkeys([*view.operator_notes, *(text for text in texts if text != message)])
+    )
     if not may_read.get():
         message, notes, listed["conditions"], listed["counts"] = WITHOUT_CREDENTIALS, [], [], {}
     return code, {
@@ -75,35 +77,41 @@ def state_of(view: View, found: Sequence[Condition]) -> State:
     204 and 205 of dcos-commons cannot have a body; 202 and 203 replace them.
     """
 
-    def text(*codes: Code) -> str:
+    def text(*codes: ConditionCode) -> str:
         return next((each.text for each in found if each.code in codes), "")
 
-    if refused := text(Code.DEFINITION_REFUSED):
+    if refused := text(ConditionCode.DEFINITION_REFUSED):
         return 500, "error", refused
     if view.uninstalling is not None and view.uninstalling.done:
-        return 200, "uninstalled", f"{what_is_left(view)}; this scheduler can be stopped"
-    if not view.connected or text(Code.MESOS_DISCONNECTED):
-        return 503, "disconnected", text(Code.MESOS_DISCONNECTED)
+        return (
+            200,
+            "uninstalled",
+            f"{describe_uninstall_remains(view)}; this scheduler can be stopped",
+        )
+    if not view.connected or text(ConditionCode.MESOS_DISCONNECTED):
+        return 503, "disconnected", text(ConditionCode.MESOS_DISCONNECTED)
     if view.uninstalling is not None:
         return 202, "uninstalling", "the deploy plan shows the progress"
     asked = (e.text for e in found if e.severity is CRITICAL and e.code not in _AS_RECOVERY)
-    if waits := text(Code.DISASTER) or next(asked, ""):
+    if waits := text(ConditionCode.DISASTER) or next(asked, ""):
         return 207, "waiting", waits
-    plans = unfinished(view)
+    plans = unfinished_plans(view)
     if stopped := next((plan.stopped for plan in plans if plan.stopped), ""):
         return 208, "delayed", stopped
     fails = (e.text for e in found if e.code in _FAILING and e.severity is ERROR)
-    if why := next(fails, "") or _names([p for p in plans if not p.has_runs], Status.DELAYED):
+    if why := next(fails, "") or _names(
+        [p for p in plans if not p.is_backup_plan], PlanStatus.DELAYED
+    ):
         return 208, "delayed", f"retries after failures: {why}"
-    if waiting := _names(plans, Status.WAITING):
+    if waiting := _names(plans, PlanStatus.WAITING):
         return 207, "waiting", f"waits for an operator to resume {waiting}"
-    if stalled := view.stalled():
+    if stalled := view.stalled_instances():
         longest = max(stalled, key=lambda name: stalled[name])
         return 208, "delayed", next((e.text for e in found if e.instance == longest), longest)
     return _in_progress(view, plans) or _serving(view, plans, found)
 
 
-_FAILING = (Code.INSTANCE_CRASHING, Code.TASK_FAILING)
+_FAILING = (ConditionCode.INSTANCE_CRASHING, ConditionCode.TASK_FAILING)
 
 
 def _in_progress(view: View, plans: Sequence[Plan]) -> State | None:
@@ -113,7 +121,7 @@ def _in_progress(view: View, plans: Sequence[Plan]) -> State | None:
     if not built_in:
         return None
     recovers = any(plan.name == RECOVERY for plan in built_in)
-    waits = next((f". {each}" for each in view.verdicts.values()), "")
+    waits = next((f". {each}" for each in view.recovery_decisions.values()), "")
     pods = (view.pods[name] for name in sorted(view.paused) if name in view.pods)
     paused = (pod.name for pod in pods if any(task.paused for task in pod.tasks))
     waits = waits or next((f". {name} is paused" for name in paused), "")
@@ -124,7 +132,7 @@ def _in_progress(view: View, plans: Sequence[Plan]) -> State | None:
 def _serving(view: View, plans: Sequence[Plan], found: Sequence[Condition]) -> State:
     if found and found[0].severity >= ERROR:
         return 208, "delayed", found[0].text
-    if delayed := _names(plans, Status.DELAYED):
+    if delayed := _names(plans, PlanStatus.DELAYED):
         return 208, "delayed", f"retries after failures: {delayed}"
     if found and found[0].severity is WARNING:
         return 200, "running", found[0].text
@@ -134,7 +142,7 @@ def _serving(view: View, plans: Sequence[Plan], found: Sequence[Condition]) -> S
     return 200, "running", f"nothing is left to do{'; updates are paused' if paused else ''}"
 
 
-def _names(plans: Sequence[Plan], status: Status | None = None) -> str:
+def _names(plans: Sequence[Plan], status: PlanStatus | None = None) -> str:
     return ", ".join(plan.name for plan in plans if status in (None, plan.status))
 
 

@@ -11,7 +11,7 @@ from holdfast.api.answers import Unknown, out_of_reach
 from holdfast.api.context import Context
 from holdfast.core.events import EchoWanted
 from holdfast.core.records.reservations import Reservation
-from holdfast.core.tasks.news import BACKLOG_SECONDS
+from holdfast.core.tasks.freshness import BACKLOG_SECONDS
 from holdfast.core.view import View
 from holdfast.mesos.inventory import NoInventory
 from holdfast.mesos.machines import AgentState, Machine
@@ -58,8 +58,8 @@ def with_disconnected(
     def marked(view: View) -> View:
         pods = (pod for pod in view.pods.values() if pod.reservation and pod.has_live_tasks)
         there = (pod.name for pod in pods if pod.reservation and pod.reservation.agent_id in agents)
-        down = {**view.upkeep.down, **dict.fromkeys(there, False)}
-        return replace(view, upkeep=replace(view.upkeep, down=down))
+        down = {**view.maintenance.down, **dict.fromkeys(there, False)}
+        return replace(view, maintenance=replace(view.maintenance, down=down))
 
     return {name: marked(view) for name, view in views.items()} if agents else views
 
@@ -91,17 +91,21 @@ async def _machines_when_caught_up(context: Context) -> Sequence[Machine] | None
 async def is_confirmed(context: Context) -> bool:
     """Wait a little for the proof that the views have all that the master has told by now."""
     source, since = context.source, context.vitals().now or 0.0
-    if source.view.heard_until < since:
+    if source.view.confirmed_until < since:
         source.post(EchoWanted())
     deadline = time.monotonic() + CATCH_UP_SECONDS
-    while source.view.heard_until < since and source.view.connected and time.monotonic() < deadline:
+    while (
+        source.view.confirmed_until < since
+        and source.view.connected
+        and time.monotonic() < deadline
+    ):
         await asyncio.sleep(0.01)
-    return source.view.heard_until >= since
+    return source.view.confirmed_until >= since
 
 
 def _catches_up(context: Context) -> bool:
-    asks = any(view.connected and view.link.awaits_master for view in context.views.values())
-    return asks or context.vitals().is_behind(BACKLOG_SECONDS)
+    asks = any(view.connected and view.mesos_link.awaits_master for view in context.views.values())
+    return asks or context.vitals().has_lagged_for(BACKLOG_SECONDS)
 
 
 async def misspelt(context: Context, hosts: Sequence[str]) -> dict[str, str]:
@@ -125,7 +129,7 @@ def reservations(view: View) -> Iterator[Reservation]:
 
 def _recorded_hosts(context: Context) -> set[str]:
     known = {held.hostname for view in context.views.values() for held in reservations(view)}
-    return known.union(*({*v.upkeep.cordons, *v.evacuations} for v in context.views.values()))
+    return known.union(*({*v.maintenance.cordons, *v.evacuations} for v in context.views.values()))
 
 
 async def need_target(context: Context, host: str) -> Offer | None:

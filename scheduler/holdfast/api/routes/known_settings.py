@@ -55,7 +55,7 @@ def known_settings(context: Context, name: str = "", keep: bool = False) -> Know
         return Known(_of_hosted(context.source.view.hosted.get(context.service or name)))
     own, present = context.settings or {}, context.view.present_settings
     if not (keep or keeps(context)):
-        return Known(own if context.view.held else {})
+        return Known(own if context.view.ready_made_update_waits else {})
     if present is None:
         return Known(lost=True)
     if present.withheld and not present.at_hand:

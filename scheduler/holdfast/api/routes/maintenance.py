@@ -19,14 +19,14 @@ from holdfast.api.routes.hosts import (
     need_host,
 )
 from holdfast.api.server.parameters import in_path
-from holdfast.core import orders as od
-from holdfast.core.conditions.blocked_stops import waiting_for_maintenance
-from holdfast.core.conditions.codes import Code
+from holdfast.core import operator_commands as cmd
+from holdfast.core.conditions.blocked_stops import pending_maintenance_stops
+from holdfast.core.conditions.codes import ConditionCode
 from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.disruption.outage import Outage
-from holdfast.core.progress.evacuations import copies_on, emptying
+from holdfast.core.progress.evacuations import evacuation_progress, moves_using_host
 from holdfast.core.progress.last_copy import last_copies
-from holdfast.core.progress.storage_hosts import copies_held
+from holdfast.core.progress.storage_hosts import storage_host_warnings
 from holdfast.core.view import View
 from holdfast.service.hostnames import hostname_warning
 from holdfast.service.instance_names import type_of
@@ -172,7 +172,11 @@ Hosts = Annotated[
 ]
 
 
-_BLIND = (Code.MESOS_DISCONNECTED, Code.ZOOKEEPER_LOST, Code.SCHEDULER_STALLED)
+_BLIND = (
+    ConditionCode.MESOS_DISCONNECTED,
+    ConditionCode.ZOOKEEPER_LOST,
+    ConditionCode.SCHEDULER_STALLED,
+)
 
 
 @router.get("/maintenance", responses={200: ok(MaintenanceBody)})
@@ -192,8 +196,8 @@ async def check_maintenance(context: Current, hosts: Hosts = None) -> Response:
         body["problems"].append(f"it is not known which instances serve ({why}): `holdfast status`")
     for name, view in views.items():
         for id_, last in last_copies(view).items():
-            if last.keeps_host in names and id_ not in view.intents:
-                text = f"volume {id_} is on {last.keeps_host}. {last}"
+            if last.blocked_host in names and id_ not in view.destroy_intents:
+                text = f"volume {id_} is on {last.blocked_host}. {last}"
                 body.setdefault("last_copies", []).append(told_of(name, text))
     if warnings := list(_hostname_warnings(views, names)):
         body["hostname_warnings"] = warnings
@@ -236,7 +240,9 @@ def _of_storages(views: Mapping[str, View], hosts: list[str]) -> dict[str, list[
 
 def storage_notes(views: Iterable[View], hosts: list[str]) -> list[str]:
     """Return a sentence for each host that has copies of a storage, which services may share."""
-    return list(dict.fromkeys(text for view in views for _, text in copies_held(view, hosts)))
+    return list(
+        dict.fromkeys(text for view in views for _, text in storage_host_warnings(view, hosts))
+    )
 
 
 _COMMAND = commanded(
@@ -244,11 +250,11 @@ _COMMAND = commanded(
 )
 
 
-async def run_in_all(context: Context, command: od.Command, warning: str = "") -> Response:
+async def run_in_all(context: Context, command: cmd.Command, warning: str = "") -> Response:
     """Send the command to every service. It succeeds if one of them carries it out."""
     futures = {name: context.send(command, name) for name in context.views}
     answers = {
-        name: await answered(future, " ".join(command.subject()), context.answer_seconds)
+        name: await answered(future, " ".join(command.journal_subject()), context.answer_seconds)
         for name, future in futures.items()
     }
     if not answers:
@@ -264,7 +270,7 @@ async def run_in_all(context: Context, command: od.Command, warning: str = "") -
 async def start_maintenance(context: Current, host: HostName, force: AnyHost = False) -> Response:
     """Stop all pod instances on the host, as `max-unavailable` allows, and start none there."""
     warning = "" if force else await need_host(context, host)
-    return await run_in_all(context, od.StartMaintenance(host), warning)
+    return await run_in_all(context, cmd.StartMaintenance(host), warning)
 
 
 @router.post("/maintenance/{host}/end", responses=_COMMAND)
@@ -273,7 +279,7 @@ async def end_maintenance(context: Current, host: HostName) -> Response:
 
     If it is being emptied, the moves that have not switched are cancelled.
     """
-    return await run_in_all(context, od.EndMaintenance(host))
+    return await run_in_all(context, cmd.EndMaintenance(host))
 
 
 def host_names(hosts: str | None) -> list[str]:
@@ -298,7 +304,7 @@ def maintenance_body(views: Mapping[str, View]) -> MaintenanceBody:
                 running |= {told} if any(not task.dead for task in pod.tasks) else set()
                 if pod.drained:
                     drained[pod.reservation.hostname].append(told)
-        for host, cordon in view.upkeep.cordons.items():
+        for host, cordon in view.maintenance.cordons.items():
             there = sorted(on_host[host])
             known = hosts.setdefault(
                 host, {"host": host, "since": cordon.at, "pods": [], "running": [], "waiting": []}
@@ -306,10 +312,10 @@ def maintenance_body(views: Mapping[str, View]) -> MaintenanceBody:
             known["since"] = min(known["since"], cordon.at)
             known["pods"] += there
             known["running"] += [pod for pod in there if pod in running]
-            for copied, text in copies_on(view, host):
+            for copied, text in moves_using_host(view, host):
                 known["running"] = [*dict.fromkeys((*known["running"], told_of(name, copied)))]
                 known["waiting"].append(told_of(name, text))
-        for waits, (host, why) in sorted(waiting_for_maintenance(view).items()):
+        for waits, (host, why) in sorted(pending_maintenance_stops(view).items()):
             hosts[host]["waiting"].append(told_of(name, f"{waits}: {why}"))
     windows: list[WindowBody] = [
         {
@@ -321,7 +327,7 @@ def maintenance_body(views: Mapping[str, View]) -> MaintenanceBody:
             "reason": told_of(name, answer.refusal),
         }
         for name, view in views.items()
-        for agent_id, answer in sorted(view.upkeep.answers.items())
+        for agent_id, answer in sorted(view.maintenance.inverse_offer_answers.items())
     ]
     return {
         "hosts": [hosts[host] for host in sorted(hosts)],
@@ -334,19 +340,23 @@ def maintenance_body(views: Mapping[str, View]) -> MaintenanceBody:
 def _evacuations(views: Mapping[str, View]) -> list[EvacuationBody]:
     bodies: list[EvacuationBody] = []
     for host in sorted({host for view in views.values() for host in view.evacuations}):
-        found = [(name, emptying(view, host)) for name, view in views.items()]
+        found = [(name, evacuation_progress(view, host)) for name, view in views.items()]
         orders = (view.evacuations[host] for view in views.values() if host in view.evacuations)
         bodies.append(
             {
                 "host": host,
                 "since": min(each.at for each in orders),
-                "pods": [told_of(name, pod) for name, its in found for pod in its.there],
+                "pods": [
+                    told_of(name, pod) for name, its in found for pod in its.remaining_instances
+                ],
                 "failed": [
                     told_of(name, f"{pod} stays: {why}")
                     for name, its in found
-                    for pod, why in its.failed.items()
+                    for pod, why in its.stuck_instances.items()
                 ],
-                "waits_for": [told_of(name, text) for name, its in found for text in its.waits],
+                "waits_for": [
+                    told_of(name, text) for name, its in found for text in its.wait_reasons
+                ],
             }
         )
     return bodies
@@ -358,10 +368,10 @@ def why_blind(context: Context, confirmed: bool) -> str:
     vitals = context.vitals()
     own = of_scheduler(views, all(view.connected for view in views), vitals)
     codes = [each.code for each in own if each.code in _BLIND]
-    codes += (Code.TASKS_UNCONFIRMED for view in views if view.link.awaits_master)
+    codes += (ConditionCode.TASKS_UNCONFIRMED for view in views if view.mesos_link.awaits_master)
     if codes:
         return str(codes[0])
-    if vitals.is_behind(CATCH_UP_SECONDS):
+    if vitals.has_lagged_for(CATCH_UP_SECONDS):
         return "the scheduler is behind"
     return "" if confirmed else "the Mesos master has not confirmed it"
 

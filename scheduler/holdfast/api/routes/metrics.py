@@ -26,18 +26,18 @@ from holdfast.api.server.paging import (
 )
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.scheduler import of_scheduler
-from holdfast.core.conditions.summary import Verdict, of_service, verdict
+from holdfast.core.conditions.summary import ServiceHealth, of_service, service_health
 from holdfast.core.conditions.vitals import Vitals
-from holdfast.core.disruption.disruption_budget import wanted
-from holdfast.core.drills.checker import figures
+from holdfast.core.disruption.disruption_budget import wanted_by_type
+from holdfast.core.drills.checker import drill_figures
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.launch.executor_release import running_releases
 from holdfast.core.launch.secrets import certificate_expiry
-from holdfast.core.progress.moves import copied
-from holdfast.core.records.drills import Result
+from holdfast.core.progress.moves import copy_progress
+from holdfast.core.records.drills import DrillResult
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.moves import MovePhase
-from holdfast.core.recovery.decision import Choice
+from holdfast.core.recovery.decision import RecoveryChoice
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.view import View
 from holdfast.mesos.usage import MEGABYTE
@@ -97,8 +97,8 @@ class _Collector(Collector):
         for view in views:
             families.service = view.service.name
             _add_conditions(families, own := of_service(view, vitals))
-            now_is = verdict([*shared, *own])
-            for each in Verdict:
+            now_is = service_health([*shared, *own])
+            for each in ServiceHealth:
                 text = "1 for the verdict on the service"
                 families.gauge("verdict", text, each is now_is, verdict=each.value)
             _add_service(families, view, time())
@@ -108,13 +108,13 @@ class _Collector(Collector):
 def _add_process(families: Families, vitals: Vitals) -> None:
     families.gauge("build_info", "1, with the version of the scheduler", 1, version=__version__)
     text = "1 while connected to the ZooKeeper of the records"
-    families.gauge("store_connected", text, vitals.store_lost is None)
+    families.gauge("store_connected", text, vitals.zookeeper_lost_since is None)
     if vitals.api_certificate_ends is not None:
         text = "When the certificate of the API expires, in seconds since the epoch"
         families.gauge(
             "api_certificate_expiry_timestamp_seconds", text, vitals.api_certificate_ends
         )
-    for route, waiting in vitals.notifications.items():
+    for route, waiting in vitals.pending_notifications.items():
         text = "Notifications that wait to be sent, by route"
         families.gauge("notifications_waiting", text, waiting, route=route)
 
@@ -161,18 +161,20 @@ def _add_service(families: Families, view: View, now: float) -> None:
         for instance in view.pods.values()
         if (cause := instance_cause(instance)) is not None and not cause.over
     )
-    unready = {name for name in view.upkeep.unready if name not in view.upkeep.down}
+    unready = {name for name in view.maintenance.unready if name not in view.maintenance.down}
     causes[FailureKind.NOT_READY] += len(unready)
     for kind in FailureKind:
         gauge("pods_failing", "Pod instances that do not serve, by cause", causes[kind], cause=kind)
-    down = wanted(view.service, {*view.upkeep.down, *unready, *view.upkeep.overdue})
+    down = wanted_by_type(
+        view.service, {*view.maintenance.down, *unready, *view.maintenance.overdue_reports}
+    )
     for pod in view.service.pods:
         text = "Pod instances of a type that count as unavailable"
         gauge("pods_down", text, len(down.get(pod.type, ())), pod=pod.type)
         text = "Maximum unavailable pod instances of a type (max-unavailable)"
         gauge("pods_down_most", text, pod.max_unavailable, pod=pod.type)
     text = "Pod instances without a place, or not ready, for more than two minutes"
-    gauge("pods_stalled", text, len(view.stalled()))
+    gauge("pods_stalled", text, len(view.stalled_instances()))
     volumes = Counter(volume["state"] for volume in volumes_body(view, now))
     by_state("volumes", "Volumes by state", list(VolumeState), volumes)
     _add_triggers(gauge, view)
@@ -181,8 +183,10 @@ def _add_service(families: Families, view: View, now: float) -> None:
     _add_snapshots(families, view)
     _add_moves(families, view)
     _add_drills(gauge, view)
-    verdicts = Counter(each.choice.value for each in view.verdicts.values())
-    by_state("failed", "Failed pod instances by the decision about them", list(Choice), verdicts)
+    verdicts = Counter(each.choice.value for each in view.recovery_decisions.values())
+    by_state(
+        "failed", "Failed pod instances by the decision about them", list(RecoveryChoice), verdicts
+    )
     text = "1 while automatic replacement is stopped because too much was lost at once"
     gauge("disaster", text, view.disaster is not None)
     text = "When the certificate of a task expires, in seconds since the epoch"
@@ -190,21 +194,23 @@ def _add_service(families: Families, view: View, now: float) -> None:
     for expires, name, task in certificates:
         gauge(CERTIFICATE, text, expires, pod_instance=name, task=task)
     text = "When the last good backup of an instance began, in seconds since the epoch"
-    for backup, record in view.backups.items():
-        for name, made in families.worst(backup, record.existing.items(), lambda each: each[1]):
+    for backup, record in view.backup_records.items():
+        for name, made in families.worst(
+            backup, record.last_existing_by_instance.items(), lambda each: each[1]
+        ):
             gauge("backup_timestamp_seconds", text, made, plan=backup, pod_instance=name)
-    late = sum(each.plan in view.service.backups for each in view.backup_faults)
+    late = sum(each.plan in view.service.backups for each in view.unreliable_backups)
     gauge("backups_late", "Backups that are overdue", late)
     text = "Instances whose last restore of a backup on trial failed"
-    gauge("backup_trials_failed", text, len(view.backup_faults) - late)
+    gauge("backup_trials_failed", text, len(view.unreliable_backups) - late)
     if view.signer is not None:
         text = "When the authority of task certificates expires, in seconds since the epoch"
         gauge("certificate_authority_expiry_timestamp_seconds", text, view.signer.trusted_until)
-    for endpoint, role in view.roles.items():
+    for endpoint, role in view.endpoint_roles.items():
         text = "Instances that say they lead, but do not get the clients of the endpoint"
         gauge("leader_claims_withheld", text, len(role.withheld), endpoint=endpoint)
     text = "Commands that wait for the permission to run on the scheduler's machine"
-    gauge("commands_waiting", text, len(view.waiting_commands()))
+    gauge("commands_waiting", text, len(view.commands_awaiting_permission()))
     text = "Resources reserved for the service that no record explains"
     gauge("quarantined", text, len(view.quarantined))
 
@@ -224,8 +230,10 @@ def _add_moves(families: Families, view: View) -> None:
     families.gauge(
         "evacuations", "Hosts that are closed and emptied by moves", len(view.evacuations)
     )
-    for name, move in families.worst("moves", view.moves.items(), lambda each: not each[1].copies):
-        numbers = copied(view, move)
+    for name, move in families.worst(
+        "moves", view.moves.items(), lambda each: not each[1].wants_target
+    ):
+        numbers = copy_progress(view, move)
         for metric, text, value in (
             ("move_done_bytes", "What the present pass of a move has copied", numbers.done),
             ("move_total_bytes", "What the present pass of a move has to copy", numbers.total),
@@ -237,9 +245,13 @@ def _add_moves(families: Families, view: View) -> None:
 
 def _add_drills(gauge: Callable[..., None], view: View) -> None:
     """Add the last run of each drill that has a verdict."""
-    judged = {run.name: run for run in view.drills if run.result in (Result.PASSED, Result.FAILED)}
+    judged = {
+        run.name: run
+        for run in view.drill_runs
+        if run.result in (DrillResult.PASSED, DrillResult.FAILED)
+    }
     for name, run in judged.items():
-        known = figures(run)
+        known = drill_figures(run)
         for metric, text, value in (
             ("passed", "1 if the last run of a drill passed, 0 if it failed", not run.failures),
             ("timestamp_seconds", "When the last run of a drill ended", run.ended_at),
@@ -248,7 +260,7 @@ def _add_drills(gauge: Callable[..., None], view: View) -> None:
             (
                 "recovery_seconds",
                 "The time from the fault of a drill until all was well",
-                known.well,
+                known.seconds_until_recovered,
             ),
         ):
             if value is not None:
@@ -277,10 +289,10 @@ def _add_volumes(families: Families, view: View) -> None:
     """Add the use of volumes in use, as last measured."""
     measured = (
         (name, pod.reservation.hostname, volume, use)
-        for name, pod in (view.pods.items() if view.used else ())
+        for name, pod in (view.pods.items() if view.volume_use else ())
         if pod.reservation
         for volume in volumes_of(view, pod)
-        if (use := view.used.get(volume.id)) is not None
+        if (use := view.volume_use.get(volume.id)) is not None
     )
     fullest = families.worst("volumes", measured, lambda each: _room(each[2].size_mb, each[3]))
     for name, host, volume, use in fullest:

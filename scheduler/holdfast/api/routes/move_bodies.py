@@ -10,13 +10,13 @@ from holdfast.api.routes.pod_bodies import PodState, pod_state, why_not_serving
 from holdfast.core.instances.homes import addresses, home_of
 from holdfast.core.progress.last_copy import LastCopy, last_copies
 from holdfast.core.progress.moves import (
-    copied,
+    copy_progress,
+    describe_move_state,
     fails_on_target,
     is_queued,
-    retired_by,
-    source_closed,
-    state_of,
-    title,
+    is_source_in_maintenance,
+    move_title,
+    volumes_retired_by,
 )
 from holdfast.core.records.moves import Move, MovePhase
 from holdfast.core.view import View
@@ -92,10 +92,10 @@ def move_bodies(views: Mapping[str, View]) -> list[MoveBody]:
 def move_body(view: View, move: Move, last: Mapping[str, LastCopy] | None = None) -> MoveBody:
     """Return one move. `last` is the result of `last_copies`, if the caller has it."""
     last = last_copies(view) if last is None else last
-    name, numbers, retired = move.pod, copied(view, move), retired_by(view, move)
+    name, numbers, retired = move.pod, copy_progress(view, move), volumes_retired_by(view, move)
     wait = view.move_waits.get(name)
     home = home_of(view.pods[name]) if name in view.pods else None
-    serves = name in view.pods and view.upkeep.down.get(name, True)
+    serves = name in view.pods and view.maintenance.down.get(name, True)
     is_down = (move.phase is MovePhase.SWITCHED and not serves) or (
         move.phase is MovePhase.DONE and pod_state(view, name) is not PodState.RUNNING
     )
@@ -118,7 +118,7 @@ def move_body(view: View, move: Move, last: Mapping[str, LastCopy] | None = None
         "estimated": numbers.estimated,
         "rate": numbers.rate,
         "seconds_left": numbers.seconds_left,
-        "expected_pause": numbers.pause,
+        "expected_pause": numbers.pause_seconds,
         "measured_pause": move.paused,
         "waits_for": wait.text if wait else None,
         "blocked": bool(wait and wait.blocked),
@@ -130,10 +130,10 @@ def move_body(view: View, move: Move, last: Mapping[str, LastCopy] | None = None
         "addresses": addresses(home) if home else [],
         "retired": retired,
         "last_copies": {id_: str(last[id_]) for id_ in retired if id_ in last},
-        "source_in_maintenance": source_closed(view, move),
-        "text": f"{title(move)}: {state_of(view, move)}",
+        "source_in_maintenance": is_source_in_maintenance(view, move),
+        "text": f"{move_title(move)}: {describe_move_state(view, move)}",
     }
-    if move.reattaches(view.pods.get(name)):
+    if move.only_reattaches(view.pods.get(name)):
         body["replicated"] = True
     if move.storage:
         body["storage"] = move.storage

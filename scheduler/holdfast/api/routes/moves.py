@@ -12,7 +12,7 @@ from holdfast.api.routes.hosts import need_target
 from holdfast.api.routes.move_bodies import MoveBody, move_bodies, move_body
 from holdfast.api.routes.move_parameters import Settings
 from holdfast.api.routes.pods import Known
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as cmd
 from holdfast.core.records.moves import MovePhase
 
 router = new_router("moves")
@@ -88,7 +88,7 @@ async def move_pod(
     stops, and the target attaches them. With `storage` they are copied into new volumes.
     """
     agent = await need_target(context, to) if to is not None else None
-    command = od.MovePod(
+    command = cmd.MovePod(
         name,
         to=to or "",
         limit=settings.limit,
@@ -121,4 +121,4 @@ async def move_pod(
 )
 async def cancel_move(context: Current, name: Known) -> Response:
     """Cancel a move that has not switched yet, or end the report of one that has failed."""
-    return await context.execute(od.CancelMove(name))
+    return await context.execute(cmd.CancelMove(name))

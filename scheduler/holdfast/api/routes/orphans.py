@@ -28,9 +28,15 @@ from holdfast.api.routes.volume_bodies import HALF, VolumeState
 from holdfast.api.routes.volume_list import made_for_restore, replicated_volumes
 from holdfast.api.routes.volumes import owned
 from holdfast.api.server.bodies import bad_body, json_body, json_of, texts_in
-from holdfast.core import orders as od
-from holdfast.core.offers.unexpected_resources import is_anothers, reservation_name
-from holdfast.core.placement.owner import POD, RESOURCE_ID, SERVICE, foreign_owner, roles
+from holdfast.core import operator_commands as cmd
+from holdfast.core.offers.unexpected_resources import belongs_to_another_service, reservation_name
+from holdfast.core.placement.owner import (
+    POD_LABEL,
+    RESOURCE_ID,
+    SERVICE_LABEL,
+    foreign_owner,
+    required_roles,
+)
 from holdfast.core.progress.duplicates import last_copy_warning
 from holdfast.core.progress.last_copy import last_copies
 from holdfast.core.records.causes import CauseCode
@@ -122,7 +128,7 @@ async def list_orphans(context: Current) -> Response:
     items, silent = await _orphans(context)
     body: OrphansBody = {"items": items, "silent": silent}
     for name, view in context.views.items():
-        for volume in replicated_volumes(view, view.at):
+        for volume in replicated_volumes(view, view.taken_at):
             if volume["state"] == VolumeState.FOREIGN:
                 body.setdefault("replicated", []).append(told_of(name, volume["id"]))
     return as_json(body)
@@ -155,9 +161,9 @@ async def apply(context: Current, request: Request) -> Response:
             raise HTTPException(409, f"{text}. {known[name]['hint']}. Nothing was changed.")
     answers = []
     for name in names:
-        command: od.Command = od.DestroyVolume(name, owner or None)
+        command: cmd.Command = cmd.DestroyVolume(name, owner or None)
         if known[name]["kind"] == "task":
-            command = od.KillOrphan(name, known[name]["agent_id"])
+            command = cmd.KillOrphan(name, known[name]["agent_id"])
         answer = await context.ask(command, _whose(context.views, name))
         if answer.status != 200:
             return as_json(answer.body, answer.status)
@@ -210,7 +216,10 @@ class Users:
             self._by_id |= _users(view, of)
             for left in view.retired.values():
                 if left.reason.code is CauseCode.FAILED_OVER:
-                    self.failed_over |= {left.former.executor_id or "", *(t.id for t in left.tasks)}
+                    self.failed_over |= {
+                        left.former_record.executor_id or "",
+                        *(t.id for t in left.tasks),
+                    }
             for pod in view.moves:
                 self._copying[executor_id(view.service.name, f"move.{pod}", "")] = f"{pod}{of}"
                 for end in (RECEIVER, SENDER):
@@ -239,7 +248,7 @@ class OrphanClass(StrEnum):
 
 def roles_of(view: View) -> tuple[str, ...]:
     """Return the roles of all configurations that instances can still have."""
-    return tuple({role for service in view.configs.values() for role in roles(service)})
+    return tuple({role for service in view.configs.values() for role in required_roles(service)})
 
 
 def silent_agents(view: View, inventory: Inventory) -> list[str]:
@@ -268,7 +277,7 @@ def orphans_body(
     found = [
         _held_body(views.get(named, by_role[item.resource.role]), owners, item, now)
         for item in inventory.held
-        for named in [item.resource.labels.get(SERVICE, "")]
+        for named in [item.resource.labels.get(SERVICE_LABEL, "")]
         if item.resource.role in by_role  # a service may have been removed meanwhile
     ]
     last = {id_: why for view in views.values() for id_, why in last_copies(view).items()}
@@ -300,11 +309,11 @@ def _owners(view: View, of: str) -> dict[str, tuple[str, str]]:
         owners.update((id_, (name, hint)) for id_ in _ids(pod.reservation))
     for left in view.retired.values():
         name = f"{left.pod}{of}"
-        what = f"{HALF}, left by" if is_half_restored(left.former) else "kept for"
+        what = f"{HALF}, left by" if is_half_restored(left.former_record) else "kept for"
         if left.reason.code is CauseCode.HALF_COPY:
             what = "the half copy of a move of"
         hint = f"{what} {name}; see `holdfast volumes destroy` and `forget`"
-        if left.former.data_outlives_agent:
+        if left.former_record.data_outlives_agent:
             hint = f"left by {name}, and has no data; it is released when its agent offers it"
         owners.update((id_, (name, hint)) for id_ in _ids(left.reservation))
     for move in view.moves.values():
@@ -326,8 +335,8 @@ def _users(view: View, of: str) -> dict[tuple[str, str], str]:
             users["executor", pod.executor_id] = f"{pod.name}{of}"
     for left in view.retired.values():
         users.update({("task", task.id): f"{left.pod}{of}" for task in left.tasks})
-        if left.reason.code is CauseCode.FAILED_OVER and left.former.executor_id:
-            users["executor", left.former.executor_id] = f"{left.pod}{of}"
+        if left.reason.code is CauseCode.FAILED_OVER and left.former_record.executor_id:
+            users["executor", left.former_record.executor_id] = f"{left.pod}{of}"
     for move in view.moves.values():
         users.update({("task", task.id): f"{move.pod}{of}" for task in move.tasks})
     return users
@@ -339,7 +348,7 @@ def _held_body(
     resource = item.resource
     id_ = resource.labels.get(RESOURCE_ID, "")
     name = resource.persistence_id or reservation_name(id_, resource.name, item.agent_id)
-    pod, hint = owners.get(id_, (resource.labels.get(POD), ""))
+    pod, hint = owners.get(id_, (resource.labels.get(POD_LABEL), ""))
     kept = view.quarantined.get(name)
     duplicate = _duplicate_with(view, item)
     foreign = None
@@ -348,7 +357,7 @@ def _held_body(
     elif id_ in owners:
         kind = OrphanClass.EXPLAINED
     else:
-        ids = {view.framework_id or "", *view.former_ids}
+        ids = {view.framework_id or "", *view.former_framework_ids}
         foreign = foreign_owner(resource.labels, view.service.name, ids)
         kind = OrphanClass.FOREIGN if foreign else OrphanClass.FORGOTTEN
     principal = resource.principal
@@ -356,16 +365,16 @@ def _held_body(
     if not frees:
         pass
     elif duplicate is not None:
-        frees = name not in view.intents
-        hint = f"{duplicate.what} is recorded on {duplicate.recorded_where}. "
+        frees = name not in view.destroy_intents
+        hint = f"{duplicate.description} is recorded on {duplicate.recorded_host_label}. "
         hint += "`--free` with its name destroys this duplicate" if frees else "It will be freed"
     elif principal not in (None, view.service.principal):
         frees, hint = False, f"principal {principal!r} reserved it and can free it"
-    elif is_anothers(view, resource):
+    elif belongs_to_another_service(view, resource):
         frees, hint = False, "another scheduler in this shared role reserved it and can free it"
     elif kept is None:
         frees, hint = False, "it may be in use; it can be freed when its agent offers it"
-    elif name in view.intents:
+    elif name in view.destroy_intents:
         frees, hint = False, "will be freed when its agent offers it"
     elif foreign:
         hint = (

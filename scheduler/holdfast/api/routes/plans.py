@@ -21,10 +21,10 @@ from holdfast.api.server.paging import (
     Paged,
 )
 from holdfast.api.server.parameters import in_path
-from holdfast.core import orders as od
-from holdfast.core.commands.plans import PARAMETER
+from holdfast.core import operator_commands as cmd
+from holdfast.core.commands.plans import PARAMETER_NAME
 from holdfast.core.plans.derive import DEPLOY
-from holdfast.core.records.plan import Status, Step
+from holdfast.core.records.plan import PlanStatus, Step
 
 router = new_router("plans")
 
@@ -57,7 +57,7 @@ PARAMETERS_BODY = json_body(
     "Parameters of the plan, which become environment variables of its tasks.",
     {
         "type": "object",
-        "propertyNames": {"pattern": f"^{PARAMETER.pattern}$"},
+        "propertyNames": {"pattern": f"^{PARAMETER_NAME.pattern}$"},
         "additionalProperties": {
             "anyOf": [{"type": "string"}, {"type": "number"}, {"type": "boolean"}]
         },
@@ -105,25 +105,25 @@ async def start_plan(context: Current, plan: PlanName, request: Request) -> Resp
     too.
     """
     parameters = parameters_in(await json_of(request, _bad, PARAMETERS_BYTES, _too_long()))
-    return await _run(context, od.StartPlan(plan, parameters=parameters))
+    return await _run(context, cmd.StartPlan(plan, parameters=parameters))
 
 
 @_command("/plans/{plan}/stop")
 async def stop_plan(context: Current, plan: PlanName) -> Response:
     """Stop one of your own plans, and its tasks that would end by themselves."""
-    return await _run(context, od.StopPlan(plan))
+    return await _run(context, cmd.StopPlan(plan))
 
 
 @_command("/plans/{plan}/continue")
 async def continue_plan(context: Current, plan: PlanName, phase: PhaseName = None) -> Response:
     """Resume a paused plan or phase. A canary phase continues with its next step."""
-    return await _run(context, od.ContinuePlan(plan, phase))
+    return await _run(context, cmd.ContinuePlan(plan, phase))
 
 
 @_command("/plans/{plan}/interrupt")
 async def interrupt_plan(context: Current, plan: PlanName, phase: PhaseName = None) -> Response:
     """Pause a plan or phase: it starts no new steps; running ones finish."""
-    return await _run(context, od.InterruptPlan(plan, phase))
+    return await _run(context, cmd.InterruptPlan(plan, phase))
 
 
 @_command("/plans/{plan}/forceComplete")
@@ -131,7 +131,7 @@ async def force_complete_plan(
     context: Current, plan: PlanName, phase: PhaseName = None, step: StepName = None
 ) -> Response:
     """Mark a step, a phase or the whole plan as complete, whatever its tasks do."""
-    return await _run(context, od.ForceCompletePlan(plan, phase, step))
+    return await _run(context, cmd.ForceCompletePlan(plan, phase, step))
 
 
 @_command("/plans/{plan}/restart")
@@ -143,7 +143,7 @@ async def restart_plan(
 
     A finished task of the deploy plan runs again only if its step is named.
     """
-    return await _run(context, od.RestartPlan(plan, phase, step))
+    return await _run(context, cmd.RestartPlan(plan, phase, step))
 
 
 # Early versions of dcos-commons had one plan for each service.
@@ -156,13 +156,13 @@ async def show_deploy(context: Current) -> Response:
 @_command("/plan/continue", deprecated=True)
 async def continue_deploy(context: Current, phase: PhaseName = None) -> Response:
     """Same as `/v1/plans/deploy/continue`."""
-    return await _run(context, od.ContinuePlan(DEPLOY, phase))
+    return await _run(context, cmd.ContinuePlan(DEPLOY, phase))
 
 
 @_command("/plan/interrupt", deprecated=True)
 async def interrupt_deploy(context: Current, phase: PhaseName = None) -> Response:
     """Same as `/v1/plans/deploy/interrupt`."""
-    return await _run(context, od.InterruptPlan(DEPLOY, phase))
+    return await _run(context, cmd.InterruptPlan(DEPLOY, phase))
 
 
 @_command("/plan/forceComplete", deprecated=True)
@@ -170,7 +170,7 @@ async def force_complete_deploy(
     context: Current, phase: PhaseName = None, step: StepName = None
 ) -> Response:
     """Same as `/v1/plans/deploy/forceComplete`."""
-    return await _run(context, od.ForceCompletePlan(DEPLOY, phase, step))
+    return await _run(context, cmd.ForceCompletePlan(DEPLOY, phase, step))
 
 
 @_command("/plan/restart", deprecated=True)
@@ -178,10 +178,10 @@ async def restart_deploy(
     context: Current, phase: PhaseName = None, step: StepName = None
 ) -> Response:
     """Same as `/v1/plans/deploy/restart`."""
-    return await _run(context, od.RestartPlan(DEPLOY, phase, step))
+    return await _run(context, cmd.RestartPlan(DEPLOY, phase, step))
 
 
-async def _run(context: Context, command: od.PlanCommand) -> Response:
+async def _run(context: Context, command: cmd.PlanCommand) -> Response:
     """Send the command with the names that the engine knows; the request may have ids."""
     phase, step, view = command.phase, command.step, context.view
     plan = plans.find_plan(view, command.target)
@@ -192,7 +192,7 @@ async def _run(context: Context, command: od.PlanCommand) -> Response:
         phase = found.name
         if step is not None:
             step = plans.find_step(view.service.name, plan, found, step).name
-    if isinstance(command, od.StartPlan | od.RestartPlan):
+    if isinstance(command, cmd.StartPlan | cmd.RestartPlan):
         await need_backup_to_verify(context, plan.name)
     answer = await context.ask(replace(command, phase=phase, step=step))
     return as_json({"message": answer.body["message"]}, answer.status)
@@ -200,7 +200,7 @@ async def _run(context: Context, command: od.PlanCommand) -> Response:
 
 def _steps_of(page: Page, steps: Sequence[Step]) -> Sequence[Step]:
     """Return a page of the steps: those at work or held up, those to come, then complete ones."""
-    later = {Status.PENDING: 1, Status.COMPLETE: 2}
+    later = {PlanStatus.PENDING: 1, PlanStatus.COMPLETE: 2}
     found = [step for step in steps if page.admits([step.pod], step.name, plans.step_status(step))]
     return page.first_by(lambda step: later.get(step.status, 0), found)
 
@@ -208,8 +208,8 @@ def _steps_of(page: Page, steps: Sequence[Step]) -> Sequence[Step]:
 def _shown(context: Context, name: str, page: Page = WHOLE) -> Response:
     view = context.view
     plan = plans.find_plan(view, name)
-    own = (each.text for each in view.findings if each.of.plan == name)
-    notes = view.notes if name == DEPLOY else tuple(own)
+    own = (each.text for each in view.backup_findings if each.subject.plan == name)
+    notes = view.operator_notes if name == DEPLOY else tuple(own)
     shown = None if page.is_whole else partial(_steps_of, page)
     body = plans.plan_body(view.service.name, plan, plans.paused_in(view), page.notes(notes), shown)
     if (triggers := trigger_bodies(view).get(name)) is not None:
@@ -239,7 +239,7 @@ def parameters_in(given: Any) -> dict[str, str]:
 
 
 def _parameter(name: str, value: object) -> str:
-    if not PARAMETER.fullmatch(name):
+    if not PARAMETER_NAME.fullmatch(name):
         raise _bad(
             f"{name!r} is not a valid parameter name: use letters, digits and _, and no digit first"
         )

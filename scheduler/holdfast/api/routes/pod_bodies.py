@@ -8,26 +8,26 @@ from typing_extensions import TypedDict
 
 from holdfast.agent.backup.rules.caveats import caveats_in
 from holdfast.api.answers import Example, UnknownInstance
-from holdfast.core.backups.way_back import failing_restore
-from holdfast.core.commands.pause import shown
+from holdfast.core.backups.failing_restores import failing_restore
+from holdfast.core.commands.pause import task_pause_status
 from holdfast.core.conditions.checks import lost_readiness
-from holdfast.core.instances.data_loss import loss_of
+from holdfast.core.instances.data_loss import loss_by_replacement
 from holdfast.core.instances.homes import addresses, home_of
-from holdfast.core.instances.new_volumes import shortfalls
+from holdfast.core.instances.new_volumes import new_volume_warnings
 from holdfast.core.instances.volumes import volumes_of
-from holdfast.core.last_launch import shown_message, task_info, task_status
+from holdfast.core.last_launch import in_dcos_commons_format, task_info, task_status
 from holdfast.core.launch.secrets import certificate_expiry
-from holdfast.core.progress.moves import state_of, title
+from holdfast.core.progress.moves import describe_move_state, move_title
+from holdfast.core.records.external_writers import unreachable_writers
 from holdfast.core.records.moves import MovePhase
-from holdfast.core.records.packed_executor import unpacked
+from holdfast.core.records.packed_executor import unpack_executor
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.step_status import any_plan_tasks, serves
+from holdfast.core.records.step_status import any_plan_tasks, is_instance_serving
 from holdfast.core.records.task_records import Task
-from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.recovery.decision import RecoveryDecision
 from holdfast.core.roles.stop_warning import leader_warning
 from holdfast.core.tasks.cause import instance_cause
-from holdfast.core.tasks.normal_end import normal_end
+from holdfast.core.tasks.normal_end import why_ended_normally
 from holdfast.core.view import View
 from holdfast.core.volumes.duplicate import advice_on_duplicates
 from holdfast.service.hostnames import hostname_warning
@@ -275,13 +275,13 @@ def pod_state(view: View, name: str) -> PodState:
     pod = view.pods.get(name)
     if pod is None or pod.reservation is None:
         return PodState.UNPLACED
-    if pod.is_foreign:
+    if pod.is_unadopted:
         old = pod.old_tasks[0] if pod.old_tasks else None
         if old is None or old.dead:
             return PodState.DOWN
         starts = PodState.UNREACHABLE if old.uncertain else PodState.STARTING
         return PodState.RUNNING if old.running else starts
-    is_deployed = pod.tasks and pod.deployed is not None and pod.replaced is None
+    is_deployed = pod.tasks and pod.deployed_config_id is not None and pod.predecessor is None
     if is_deployed and all(task.running for task in pod.tasks):
         return PodState.RUNNING  # as most are, which needs no look at the definition
     if any(task.uncertain for task in pod.tasks):
@@ -312,10 +312,10 @@ def _serves(view: View, pod: Pod) -> bool:
     if spec is None:
         return all(task.running for task in pod.tasks)
     wanted = view.service if _spec(view, pod.name) else service
-    if not serves(spec, pod, any_plan_tasks(wanted, pod.type, pod.index)):
+    if not is_instance_serving(spec, pod, any_plan_tasks(wanted, pod.type, pod.index)):
         return False
     has_server = any(not spec.ends(task.name) and task.live for task in pod.tasks)
-    return has_server or (pod.deployed is not None and pod.replaced is None)
+    return has_server or (pod.deployed_config_id is not None and pod.predecessor is None)
 
 
 def _runs_a_server(view: View, pod: Pod) -> bool:
@@ -350,7 +350,7 @@ def launched(view: View, name: str) -> Pod | None:
     For an instance that is being replaced, that is the former one until the new one is launched.
     """
     pod = view.pods.get(name)
-    if pod is None or pod.tasks or (pod.replaced is None and not pod.data_outlives_agent):
+    if pod is None or pod.tasks or (pod.predecessor is None and not pod.data_outlives_agent):
         return pod if pod is not None and pod.tasks else None
     return former_instance(view, name)
 
@@ -361,7 +361,7 @@ def former_instance(view: View, name: str) -> Pod | None:
         return None
     left = (old for old in view.retired.values() if old.pod == name and old.tasks)
     last = max(left, key=lambda old: old.at, default=None)
-    return last.former if last is not None else None
+    return last.former_record if last is not None else None
 
 
 def status_body(view: View, name: str) -> PodStatusBody:
@@ -387,7 +387,7 @@ def _status(pod: Pod | None, name: str, short: str, held: Container[str]) -> Tas
 
 
 def _state(task: Task, held: bool) -> str:
-    return shown(task, held) or task.state.removeprefix("TASK_")
+    return task_pause_status(task, held) or task.state.removeprefix("TASK_")
 
 
 def task_names(view: View, name: str) -> list[str]:
@@ -424,9 +424,11 @@ def instance_body(view: View, name: str) -> InstanceBody:
         body["steady_at"] = steady_at
     if pod is not None and (home := home_of(pod)) is not None:
         body["addresses"] = addresses(home)
-    if pod is not None and pod.source is not None:
-        body["restoring"] = [each for each in (pod.source.snapshot, pod.source.time) if each]
-    if (result := view.restored.get(name)) is not None:
+    if pod is not None and pod.restore_source is not None:
+        body["restoring"] = [
+            each for each in (pod.restore_source.snapshot, pod.restore_source.time) if each
+        ]
+    if (result := view.restore_results.get(name)) is not None:
         codes = [each.code for each in caveats_in(result.caveats)]
         body["restored"] = {"text": result.text, "warnings": codes}
     if (failing := failing_restore(view, name)) is not None:
@@ -439,16 +441,16 @@ def instance_body(view: View, name: str) -> InstanceBody:
         body["former_tasks"] = [f"{name}-{task.name}" for task in former.tasks]
     if moving := move_in_words(view, name):
         body["move"] = moving
-    if warnings := list(shortfalls(view, view.evidence, name)):
+    if warnings := list(new_volume_warnings(view, view.evidence, name)):
         body["new_volumes"] = warnings
     if (spec := _spec(view, name)) is not None and spec.hostnames:
         body["hostname"] = spec.hostname(type_and_index(name)[1])
     if held and (warning := hostname_warning(view.service, name, held.hostname)):
         body["hostname_warning"] = warning
-    if warning := leader_warning(view.service, view.roles, name):
+    if warning := leader_warning(view.service, view.endpoint_roles, name):
         body["leader_warning"] = warning
-    if name in view.verdicts:
-        body["decision"] = verdict_body(view.verdicts[name])
+    if name in view.recovery_decisions:
+        body["decision"] = verdict_body(view.recovery_decisions[name])
     return body
 
 
@@ -457,7 +459,7 @@ def move_in_words(view: View, name: str) -> str | None:
     move = view.moves.get(name)
     if move is None or move.phase in (MovePhase.DONE, MovePhase.CANCELLED):
         return None
-    return f"{title(move)}: {state_of(view, move)}"
+    return f"{move_title(move)}: {describe_move_state(view, move)}"
 
 
 def why_not_serving(view: View, name: str) -> str:
@@ -475,7 +477,7 @@ def _steady_at(view: View, pod: Pod) -> float | None:
     spec = _spec(view, pod.name)
     if spec is None:
         return None
-    ready, vital = view.evidence.ready, spec.vital_tasks
+    ready, vital = view.evidence.ready_since, spec.vital_tasks
     started = [ready.get(t.id, t.since) for t in pod.tasks if t.running and t.name in vital]
     return max(started) + spec.min_ready_secs if started else None
 
@@ -514,7 +516,7 @@ def verdict_body(verdict: RecoveryDecision) -> VerdictBody:
 def failures_body(view: View) -> FailuresBody:
     body: FailuresBody = {
         "service": view.service.name,
-        "failures": [verdict_body(each) for each in view.verdicts.values()],
+        "failures": [verdict_body(each) for each in view.recovery_decisions.values()],
     }
     if view.disaster is not None:
         body["disaster"] = view.disaster
@@ -524,14 +526,18 @@ def failures_body(view: View) -> FailuresBody:
 def loss_body(view: View, name: str, now: float, down: Collection[str] | None = None) -> LossBody:
     """Return what replacing the instance would lose at `now`, in seconds since the epoch. `down`
     are the instances that are down or going, if the caller has them."""
-    down = {*view.upkeep.down, *view.upkeep.going} if down is None else down
-    advice = advice_on_duplicates(view.duplicates.values(), view.pods, view.intents).get(name, "")
-    loss = loss_of(view.service, view.pods, down, view.away, name, view.replicas, advice)
-    writers = unreachable_writers(view, name, view.away)
+    down = {*view.maintenance.down, *view.maintenance.may_go_down} if down is None else down
+    advice = advice_on_duplicates(view.duplicates.values(), view.pods, view.destroy_intents).get(
+        name, ""
+    )
+    loss = loss_by_replacement(
+        view.service, view.pods, down, view.unreachable_agents, name, view.replicas, advice
+    )
+    writers = unreachable_writers(view, name, view.unreachable_agents)
     at_risk = sorted({volume for writer in writers for volume in writer.volumes})
-    risk = "".join(f" But {writer.words(name)}." for writer in writers)
-    risk += "".join(f" {sentence}." for sentence in shortfalls(view, view.evidence, name))
-    if warning := leader_warning(view.service, view.roles, name):
+    risk = "".join(f" But {writer.describe(name)}." for writer in writers)
+    risk += "".join(f" {sentence}." for sentence in new_volume_warnings(view, view.evidence, name))
+    if warning := leader_warning(view.service, view.endpoint_roles, name):
         risk += f" {warning}."
     if loss is None:
         spec = _spec(view, name)
@@ -551,9 +557,9 @@ def loss_body(view: View, name: str, now: float, down: Collection[str] | None = 
         "agent": loss.hostname or None,
         "volumes": list(loss.volumes),
         "away": None if loss.away_since is None else max(0.0, now - loss.away_since),
-        "only_copy": loss.only_copy is not None,
+        "only_copy": loss.why_only_copy is not None,
         "may_still_write": at_risk,
-        "message": loss.words(now) + risk,
+        "message": loss.describe(now) + risk,
     }
     if loss.replicated:
         body["replicated"] = True
@@ -566,13 +572,13 @@ def explained(view: View, name: str) -> str | None:
     reasons = [explanation.reason] if explanation else []
     if view.paused.get(name):
         reasons.append(f"it is paused; `holdfast pod resume {name}` ends that")
-    if name in view.upkeep.unready:
+    if name in view.maintenance.unready:
         reasons.append(f"it is no longer ready; `holdfast logs {name}` has the output of its check")
-    if name in view.upkeep.overdue:
+    if name in view.maintenance.overdue_reports:
         reasons.append("it may be down: its report is overdue; `holdfast agents` shows its agent")
     if (failing := failing_restore(view, name)) is not None:
         reasons.append(failing.text)
-    reasons += [str(growth) for growth in view.growth if growth.pod == name]
+    reasons += [str(growth) for growth in view.proposed_growth if growth.pod == name]
     return "; ".join(reasons) or None
 
 
@@ -587,7 +593,7 @@ def _tasks(view: View, name: str, pod: Pod | None) -> Iterator[TaskBody]:
             task = launched[short]
             body["id"] = task.id
             body["status"] = _state(task, short in _pausable(view, name))
-            if (why := normal_end(task)) is not None:
+            if (why := why_ended_normally(task)) is not None:
                 body["stopped"] = why
             body["ready"] = task.ready
             body["message"] = task.message.text
@@ -612,19 +618,19 @@ def _info(view: View, pod: Pod, short: str) -> TaskInfoBody:
     info = {
         "name": f"{pod.name}-{short}",
         "task_id": {"value": task.id if task else ""},
-        "executor": unpacked(pod.executor),
+        "executor": unpack_executor(pod.executor),
     }
     if task is not None and pod.reservation is not None:
         info |= task_info(view, pod, pod.reservation, task)
     return {
-        "info": shown_message(info),
+        "info": in_dcos_commons_format(info),
         "status": None if task is None else status_message(pod, task),
     }
 
 
 def status_message(pod: Pod, task: Task) -> dict[str, Any]:
     """Return the last status of a task, as a Mesos message."""
-    return shown_message(task_status(pod, task))
+    return in_dcos_commons_format(task_status(pod, task))
 
 
 def _spec(view: View, name: str) -> PodSpec | None:

@@ -64,10 +64,12 @@ class PodStatuses:
 
     def _assembled(self, view: View) -> bytes:
         before = self._instances if view.service is self._service else {}
-        pods, verdicts, paused = view.pods, view.verdicts, view.paused
+        pods, verdicts, paused = view.pods, view.recovery_decisions, view.paused
         reasons = {name: known.reason for name, known in view.explanations.items()}
-        reasons |= {name: f"{reasons.get(name)}, unready" for name in view.upkeep.unready}
-        reasons |= {name: f"{reasons.get(name)}, overdue" for name in view.upkeep.overdue}
+        reasons |= {name: f"{reasons.get(name)}, unready" for name in view.maintenance.unready}
+        reasons |= {
+            name: f"{reasons.get(name)}, overdue" for name in view.maintenance.overdue_reports
+        }
         reasons |= {
             name: f"{reasons.get(name)}, {move_in_words(view, name)}" for name in view.moves
         }
@@ -111,7 +113,7 @@ def page_of_statuses(view: View, page: Page) -> tuple[dict[str, Any], int]:
         return (held.hostname, held.zone) if held else ()
 
     def is_well(name: str) -> bool:
-        return states[name] is PodState.RUNNING and not view.upkeep.doubts(name)
+        return states[name] is PodState.RUNNING and not view.maintenance.may_not_serve(name)
 
     states = {name: pod_state(view, name) for name in instance_names(view)}
     found = [name for name, state in states.items() if page.admits([name], state, *place(name))]
@@ -129,4 +131,4 @@ def _by_index(view: View) -> list[str]:
 def _head(view: View) -> dict[str, Any]:
     disaster = {} if view.disaster is None else {"disaster": view.disaster}
     ending = {} if view.uninstalling is None else {"uninstalling": True}
-    return {"service": view.service.name, "at": view.at, **disaster, **ending}
+    return {"service": view.service.name, "at": view.taken_at, **disaster, **ending}

@@ -29,7 +29,7 @@ from holdfast.api.server.paging import (
     counted,
 )
 from holdfast.api.server.parameters import Flag, Force, PodName
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as cmd
 from holdfast.core.roles.stop_warning import leader_warning
 
 router = new_router("pods")
@@ -172,18 +172,18 @@ async def show_pod_info(context: Current, name: Launched) -> Response:
     return as_json(pod_bodies.info_body(context.view, name))
 
 
-async def _ask(context: Context, command: od.Command) -> Answer:
+async def _ask(context: Context, command: cmd.Command) -> Answer:
     """Give the command. If it stops a leader, the answer says so."""
     view = context.view
-    warning = leader_warning(view.service, view.roles, command.target)
+    warning = leader_warning(view.service, view.endpoint_roles, command.target)
     answer = await context.ask(command)
-    if warning is None or answer.status != 200 or isinstance(command, od.ResumePod):
+    if warning is None or answer.status != 200 or isinstance(command, cmd.ResumePod):
         return answer
     message = f"{answer.body['message']}. Warning: {warning}"
     return replace(answer, body={**answer.body, "message": message})
 
 
-async def _stop(context: Context, command: od.Command, with_message: bool) -> Response:
+async def _stop(context: Context, command: cmd.Command, with_message: bool) -> Response:
     tasks = pod_bodies.task_names(context.view, command.target)
     return _command_body(command.target, tasks, await _ask(context, command), with_message)
 
@@ -206,7 +206,7 @@ async def restart_pod(
     Refused if more than `max-unavailable` instances would be down, or if the disruption check
     of the pod does not allow it, unless `force` is true.
     """
-    command = od.RestartPod(name, force=force, stopped=names_in(stopped), accept=names_in(accept))
+    command = cmd.RestartPod(name, force=force, stopped=names_in(stopped), accept=names_in(accept))
     return await _stop(context, command, wants_message(request, message))
 
 
@@ -231,7 +231,7 @@ async def replace_pod(
     fenced, the command is refused unless `stopped` or `empty` names the instance. An instance with
     replicated volumes is replaced only if `empty` names it: a failover keeps its data.
     """
-    command = od.ReplacePod(name, force=force, empty=names_in(empty), stopped=names_in(stopped))
+    command = cmd.ReplacePod(name, force=force, empty=names_in(empty), stopped=names_in(stopped))
     return await _stop(context, command, wants_message(request, message))
 
 
@@ -248,7 +248,7 @@ async def fail_over_pod(
     The next agent cuts the former one off from the volumes before it mounts them. What the
     instance has written without a sync is lost, as in a power cut.
     """
-    command = od.FailOverPod(name, force=force)
+    command = cmd.FailOverPod(name, force=force)
     return await _stop(context, command, wants_message(request, message))
 
 
@@ -269,7 +269,7 @@ _bad = partial(bad_body, 'a JSON list of tasks such as ["server"]')
 
 
 async def _for_tasks(
-    context: Context, command: od.PausePod | od.ResumePod, request: Request, message: bool | None
+    context: Context, command: cmd.PausePod | cmd.ResumePod, request: Request, message: bool | None
 ) -> Response:
     """Run the command for the tasks in the body of the request."""
     name = command.target
@@ -284,14 +284,14 @@ async def _for_tasks(
     return _command_body(name, shown, answer, wants_message(request, message))
 
 
-async def _pause(context: Current, name: PodName, force: ForcePause = False) -> od.PausePod:
-    return od.PausePod(await _known(context, name), force=force)
+async def _pause(context: Current, name: PodName, force: ForcePause = False) -> cmd.PausePod:
+    return cmd.PausePod(await _known(context, name), force=force)
 
 
 @router.post("/pod/{name}/pause", responses=_COMMAND, openapi_extra=_TASKS)
 async def pause_pod(
     context: Current,
-    command: Annotated[od.PausePod, Depends(_pause)],
+    command: Annotated[cmd.PausePod, Depends(_pause)],
     request: Request,
     message: Message = None,
 ) -> Response:
@@ -308,4 +308,4 @@ async def resume_pod(
     context: Current, name: Known, request: Request, message: Message = None
 ) -> Response:
     """Resume paused tasks of a pod instance."""
-    return await _for_tasks(context, od.ResumePod(name), request, message)
+    return await _for_tasks(context, cmd.ResumePod(name), request, message)

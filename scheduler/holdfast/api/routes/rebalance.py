@@ -14,9 +14,9 @@ from holdfast.api.routes.hosts import ask_for_machines, move_targets
 from holdfast.api.routes.move_bodies import MoveBody, move_body
 from holdfast.api.routes.move_parameters import Settings
 from holdfast.api.server.bodies import bad_body, json_body, json_of
-from holdfast.core import orders as od
-from holdfast.core.instances.new_volumes import shortfalls
-from holdfast.core.moves.rebalance import Proposal, propose
+from holdfast.core import operator_commands as cmd
+from holdfast.core.instances.new_volumes import new_volume_warnings
+from holdfast.core.moves.rebalance import RebalanceProposal, propose_moves
 from holdfast.core.progress.moves import used_bytes
 from holdfast.service.hostnames import hostname_warning
 
@@ -76,12 +76,12 @@ _SEEN = json_body(
 )
 
 
-async def _proposal(context: Context) -> Proposal:
+async def _proposal(context: Context) -> RebalanceProposal:
     machines, error = await ask_for_machines(context)
     if machines is None:
         text = f"The Mesos master did not list its agents: {error}. Nothing was changed."
         raise HTTPException(503, text)
-    return await asyncio.to_thread(propose, context.view, *move_targets(machines))
+    return await asyncio.to_thread(propose_moves, context.view, *move_targets(machines))
 
 
 @router.get("/rebalance", responses=documented(ok(ProposalBody), 400, 503))
@@ -96,17 +96,21 @@ async def show_rebalance(context: Current, own: OwnAnswer) -> Response:
                 "instance": each.pod,
                 "source": each.source,
                 "target": each.target,
-                "mends": list(each.mends),
+                "mends": list(each.improved_rules),
                 "size": used_bytes(view, each.pod),
             }
             for each in found.moves
         ],
-        "unmended": [{"pod": e.pod_type, "rule": e.rule, "why": e.why} for e in found.unmended],
+        "unmended": [
+            {"pod": e.pod_type, "rule": e.rule, "why": e.why} for e in found.violated_rules
+        ],
     }
     for move in body["moves"]:
         if view.pods[move["instance"]].data_outlives_agent:
             move["replicated"] = True
-        elif warnings := list(shortfalls(view, view.evidence, move["instance"], copied=True)):
+        elif warnings := list(
+            new_volume_warnings(view, view.evidence, move["instance"], copied=True)
+        ):
             move["new_volumes"] = warnings
         if warning := hostname_warning(view.service, move["instance"], move["source"]):
             move["hostname_warning"] = warning
@@ -131,7 +135,9 @@ async def rebalance(context: Current, request: Request, settings: Settings) -> R
     messages: list[str] = []
     for each in proposed:
         answer = await context.ask(
-            od.MovePod(each.pod, to=each.target, limit=settings.limit, max_pause=settings.max_pause)
+            cmd.MovePod(
+                each.pod, to=each.target, limit=settings.limit, max_pause=settings.max_pause
+            )
         )
         if answer.status != 200:
             before = f". These were ordered before, and go on: {'; '.join(messages)}"

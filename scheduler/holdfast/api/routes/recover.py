@@ -28,17 +28,17 @@ from holdfast.api.server.paging import (
     Instances,
     Page,
 )
-from holdfast.core import orders as od
-from holdfast.core.backups.way_back import failing_restore
-from holdfast.core.conditions.plans import unfinished
-from holdfast.core.conditions.summary import conditions
-from holdfast.core.conditions.vitals import UNKNOWN, Vitals
+from holdfast.core import operator_commands as cmd
+from holdfast.core.backups.failing_restores import failing_restore
+from holdfast.core.conditions.plans import unfinished_plans
+from holdfast.core.conditions.summary import all_conditions
+from holdfast.core.conditions.vitals import NO_VITALS, Vitals
 from holdfast.core.instances.volumes import retired_volumes
 from holdfast.core.plans.derive import RECOVERY
-from holdfast.core.records.plan import Plan, Status, Step
-from holdfast.core.recovery.decision import Choice
+from holdfast.core.records.plan import Plan, PlanStatus, Step
+from holdfast.core.recovery.decision import RecoveryChoice
 from holdfast.core.recovery.failure import FailureCause
-from holdfast.core.recovery.proposal import REPLACE_POD, ProposedCommand, proposal
+from holdfast.core.recovery.proposal import REPLACE_POD, ProposedCommand, propose_commands
 from holdfast.core.view import View
 
 router = new_router("pods")
@@ -95,21 +95,21 @@ _ACTIONS = json_body(
 )
 _bad = partial(bad_body, 'a JSON list of actions such as ["pod replace node-0"]')
 
-_UNDER_WAY = (Status.IN_PROGRESS, Status.PREPARED, Status.STARTING, Status.STARTED)
+_UNDER_WAY = (PlanStatus.IN_PROGRESS, PlanStatus.PREPARED, PlanStatus.STARTING, PlanStatus.STARTED)
 
 
 def recover_body(
-    view: View, now: float, vitals: Vitals = UNKNOWN, page: Page = WHOLE
+    view: View, now: float, vitals: Vitals = NO_VITALS, page: Page = WHOLE
 ) -> RecoverBody:
     """Return all problems at `now`, in seconds since the epoch. The `page` filters the lists."""
-    orders = view.orders.get(RECOVERY) if view.uninstalling is None else None
-    actions = proposal(view.verdicts.values(), orders, view.growth)
-    found = conditions(view, vitals)
+    orders = view.plan_overrides.get(RECOVERY) if view.uninstalling is None else None
+    actions = propose_commands(view.recovery_decisions.values(), orders, view.proposed_growth)
+    found = all_conditions(view, vitals)
     _, status, message = state_of(view, found)
     remedies = {each.instance: each.remedies for each in found if each.instance and each.remedies}
     mended = {action.target for action in actions}
-    mended.update(name for name, ways in remedies.items() if any(way.words for way in ways))
-    down = {*view.upkeep.down, *view.upkeep.going}
+    mended.update(name for name, ways in remedies.items() if any(way.arguments for way in ways))
+    down = {*view.maintenance.down, *view.maintenance.may_go_down}
     failures = pod_bodies.failures_body(view)
     failures["failures"] = [each for each in failures["failures"] if page.admits([each["pod"]])]
     return {
@@ -136,14 +136,14 @@ def recover_body(
 
 def _action(view: View, action: ProposedCommand, now: float, down: Collection[str]) -> ActionBody:
     body: ActionBody = {"action": action.name, "why": action.why}
-    if action.order == REPLACE_POD:
+    if action.verb == REPLACE_POD:
         body["loss"] = pod_bodies.loss_body(view, action.target, now, down)
     return body
 
 
 def _waiting(view: View, page: Page) -> Iterator[WaitingBody]:
     """Yield the instances that do not run completely, and the plans that do not continue."""
-    plans = unfinished(view)
+    plans = unfinished_plans(view)
     steps: dict[str, list[Step]] = {}
     for step in (step for plan in plans for step in _steps(plan)):
         steps.setdefault(step.pod, []).append(step)
@@ -152,7 +152,7 @@ def _waiting(view: View, page: Page) -> Iterator[WaitingBody]:
         if not page.admits([name]):
             continue
         state = pod_bodies.pod_state(view, name)
-        if state is not pod_bodies.PodState.RUNNING or view.upkeep.doubts(name):
+        if state is not pod_bodies.PodState.RUNNING or view.maintenance.may_not_serve(name):
             told = _told(steps.get(name, ()))
             why = _decided(view, name) or pod_bodies.explained(view, name) or told
             shown = pod_bodies.state_in_words(view, name, state)
@@ -165,11 +165,11 @@ def _waiting(view: View, page: Page) -> Iterator[WaitingBody]:
 
 def _decided(view: View, name: str) -> str:
     """Return what becomes of a failed instance, and how it failed."""
-    verdict = view.verdicts.get(name)
+    verdict = view.recovery_decisions.get(name)
     if verdict is None or verdict.cause is not FailureCause.DOWN:
         return verdict.reason if verdict else ""
     why = pod_bodies.explained(view, name)
-    if verdict.choice is Choice.WAIT:
+    if verdict.choice is RecoveryChoice.WAIT:
         return why or verdict.reason
     return f"{why}; {verdict.reason}" if why else verdict.reason
 
@@ -180,7 +180,7 @@ def _told(steps: Iterable[Step]) -> str:
 
 
 def _steps(plan: Plan) -> list[Step]:
-    return [step for step in plan.steps() if step.status is not Status.COMPLETE]
+    return [step for step in plan.steps() if step.status is not PlanStatus.COMPLETE]
 
 
 @router.get("/recover", responses={200: ok(RecoverBody)})
@@ -210,5 +210,5 @@ async def recover(
     """
     seen = texts_in(await json_of(request, _bad), _bad)
     actions = tuple("\n".join(seen).splitlines())
-    command = od.Recover("all", actions, empty=names_in(empty), stopped=names_in(stopped))
+    command = cmd.Recover("all", actions, empty=names_in(empty), stopped=names_in(stopped))
     return await context.execute(command)

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from holdfast.core.placement.constraints import rule_of
+from holdfast.core.placement.constraints import rule_of_refusal
 from holdfast.core.view import View
 
 _NONE: Mapping[str, str] = {}
@@ -45,7 +45,7 @@ class Refusals:
         counts: Counter[str] = Counter()
         turns = {}
         for host in sorted(agents):
-            rule = rule_of(agents[host])
+            rule = rule_of_refusal(agents[host])
             counts[rule] += 1
             turns[host] = counts[rule]
         shown = sorted(turns, key=turns.__getitem__)[: self._most]

@@ -13,7 +13,7 @@ from holdfast.api.context import Context, Current, Unanswered
 from holdfast.api.routes.backup_list import BackupsBody, backups_body
 from holdfast.api.server.parameters import in_path
 from holdfast.backup.password import Progress, State
-from holdfast.core.orders import ChangePassword
+from holdfast.core.operator_commands import ChangePassword
 
 router = new_router("backups")
 

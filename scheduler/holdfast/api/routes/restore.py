@@ -11,7 +11,7 @@ from holdfast.api.answers import as_json, commanded, new_router
 from holdfast.api.context import Context, Current, Unanswered, answered
 from holdfast.api.routes.backup_list import BackupId, find
 from holdfast.api.server.parameters import Force
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as cmd
 from holdfast.mesos.inventory import NoInventory
 from holdfast.mesos.room import Room
 
@@ -75,8 +75,8 @@ async def restore(
     if await request.is_disconnected():
         raise Unanswered("Nothing was changed, because the client has stopped waiting.")
     left = max(LEAST_SECONDS, DECIDE_SECONDS - (time.monotonic() - began))
-    command = od.RestorePod(
-        id, found, room, force, all or "", point_in_time or "", until=context.view.at + left
+    command = cmd.RestorePod(
+        id, found, room, force, all or "", point_in_time or "", until=context.view.taken_at + left
     )
     try:
         answer = await answered(context.send(command), f"restore {id}", left + STORE_SECONDS)
@@ -98,7 +98,7 @@ async def restore_times(context: Current, id: BackupId) -> Response:
 
     This runs the check on the agent, and stops nothing. Repeat a request that gets `waits_for`.
     """
-    command = od.AskRestoreTimes(id, await find(context), context.view.at + LEAST_SECONDS)
+    command = cmd.AskRestoreTimes(id, await find(context), context.view.taken_at + LEAST_SECONDS)
     answer = await answered(context.send(command), f"backup times {id}", DECIDE_SECONDS)
     return as_json(answer.body, answer.status)
 

@@ -24,8 +24,8 @@ from holdfast.api.routes.restore import PointInTime
 from holdfast.api.routes.tool_folders import require_tool_folders
 from holdfast.api.routes.uninstall import UninstallBody, uninstall_body
 from holdfast.api.server.parameters import Flag, in_path
-from holdfast.core import orders as od
-from holdfast.core.backups.choice import first_sources, maker_of
+from holdfast.core import operator_commands as cmd
+from holdfast.core.backups.choice import choose_for_new_service, source_service_of
 from holdfast.core.conditions.summary import of_service
 from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.errors import CannotRestore
@@ -142,18 +142,20 @@ async def host_service(
         raise HTTPException(400, "Give either `from` or `adopt`. Nothing was changed.")
     if from_backup:
         try:
-            found = await run_in_threadpool(context.find_backups, spec, maker_of(spec, from_backup))
-            view, moment = context.source.view, point_in_time or ""
-            policy = view.policy.site or NO_POLICY
-            begins = first_sources(
-                spec, from_backup, moment, found, time.time(), policy, view.classes
+            found = await run_in_threadpool(
+                context.find_backups, spec, source_service_of(spec, from_backup)
             )
-            sources, notes = begins.sources, ". ".join(begins.notes)
+            view, moment = context.source.view, point_in_time or ""
+            policy = view.admission_policy.site or NO_POLICY
+            begins = choose_for_new_service(
+                spec, from_backup, moment, found, time.time(), policy, view.data_classes
+            )
+            sources, notes = begins.sources, ". ".join(begins.warnings)
         except CannotRestore as error:
             raise HTTPException(409, f"{error}. Nothing was changed.") from None
     by = caller.get()
     future = context.source.order(
-        lambda id_: od.DefineService(
+        lambda id_: cmd.DefineService(
             id_, hosted, spec, by, sources=sources, settings=settings, adopts=adopt
         )
     )
@@ -173,7 +175,7 @@ async def host_service(
 async def remove_service(context: Current, name: ServiceName) -> Response:
     """Uninstall a service: its tasks, its reservations and its volumes, for good."""
     known = known_name(context.source.view, name)
-    answer = await context.ask(od.UninstallService(known), known)
+    answer = await context.ask(cmd.UninstallService(known), known)
     return as_json({"message": answer.body["message"]}, answer.status)
 
 
@@ -302,7 +304,7 @@ def _summary(view: FrameworkView, name: str, vitals: Vitals) -> HostedBody:
         "state": body["status"],
         "verdict": body["verdict"],
         "message": body["message"],
-        "held": name in view.held,
+        "held": name in view.waiting_to_deploy,
         "path": path_of(name),
     }
 

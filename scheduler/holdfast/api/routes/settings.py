@@ -66,7 +66,7 @@ async def show_settings(context: Current, own: OwnAnswer) -> Response:
     body: SettingsBody = {
         "settings": await run_in_threadpool(listing, present),
         "kept": context.many or present.keep,
-        "waiting": view.held,
+        "waiting": view.ready_made_update_waits,
         "set_in": await run_in_threadpool(set_in, view.revisions, present),
         "hidden_variables": hidden_variables(context.settings or {}, present),
     }

@@ -12,11 +12,11 @@ from holdfast.api.context import Current
 from holdfast.api.routes.pod_bodies import instance_names
 from holdfast.api.routes.volume_list import volumes_body
 from holdfast.api.server.parameters import in_path
-from holdfast.core import orders as od
-from holdfast.core.records.kept_kind import is_local
+from holdfast.core import operator_commands as cmd
+from holdfast.core.records.kept_volume_kind import has_local_volumes
 from holdfast.core.records.replicated import ReplicatedVolume
-from holdfast.core.replicated.changes import stamp
-from holdfast.core.replicated.returning import staying
+from holdfast.core.replicated.changes import snapshot_timestamp
+from holdfast.core.replicated.returning import ids_of_staying_volumes
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_and_index, type_of
 
@@ -81,7 +81,9 @@ async def list_snapshots(context: Current, of: Of = None) -> Response:
     """List the snapshots of replicated volumes, also those of retired ones."""
     view = context.view
     volumes = _named(view, of)
-    away = (view.replicas.why_away(name) for name in sorted({each.storage for each in volumes}))
+    away = (
+        view.replicas.why_unavailable(name) for name in sorted({each.storage for each in volumes})
+    )
     body: SnapshotsBody = {
         "snapshots": [each for volume in volumes for each in _snapshots(view, volume)],
         "doubts": [why for why in away if why],
@@ -99,15 +101,15 @@ async def take_snapshot(context: Current, id: Target, name: Name = None) -> Resp
     volumes = [each for each in _named(view, id) if each.left is None or each.id == id]
     if not volumes:
         raise HTTPException(409, f"{id} uses no replicated volume now. Nothing was changed.")
-    name = f"manual-{stamp(view.at)}" if name is None else name
+    name = f"manual-{snapshot_timestamp(view.taken_at)}" if name is None else name
     if not name:
         raise HTTPException(400, "The name of the snapshot is empty. Nothing was changed.")
-    answer = await context.ask(od.SnapshotVolume(id, name=name))
+    answer = await context.ask(cmd.SnapshotVolume(id, name=name))
     if answer.status != 200:
         return as_json({"message": answer.body["message"]}, answer.status)
     ids = [f"{each.id}@{name}" for each in volumes]
     body: OrderedSnapshotsBody = {"message": str(answer.body["message"]), "snapshots": ids}
-    local = (pod.name for pod in view.pods.values() if pod.type == id and is_local(pod))
+    local = (pod.name for pod in view.pods.values() if pod.type == id and has_local_volumes(pod))
     if skipped := sorted(local, key=type_and_index):
         body["skipped"] = skipped
         body["message"] += f". NONE is taken of the local volumes of {', '.join(skipped)}"
@@ -128,7 +130,7 @@ def _named(view: View, target: str | None) -> list[ReplicatedVolume]:
     if found or target is None:
         return sorted(found, key=lambda each: (*type_and_index(each.pod), each.path, each.epoch))
     known = {*instance_names(view), *(spec.type for spec in view.service.pods)}
-    known.update(each["id"] for each in volumes_body(view, view.at))
+    known.update(each["id"] for each in volumes_body(view, view.taken_at))
     if target not in known:
         raise Unknown("volume, pod instance or pod type", target, known)
     raise HTTPException(
@@ -139,10 +141,10 @@ def _named(view: View, target: str | None) -> list[ReplicatedVolume]:
 
 
 def _snapshots(view: View, volume: ReplicatedVolume) -> Iterator[SnapshotBody]:
-    image, trouble = view.replicas.image_of(volume), view.replicas.troubles.get(volume.id)
-    why = view.replicas.why_away(volume.storage) or (trouble.text if trouble else None)
+    image, trouble = view.replicas.image_of(volume), view.replicas.failures.get(volume.id)
+    why = view.replicas.why_unavailable(volume.storage) or (trouble.text if trouble else None)
     there = sorted(image.snapshots if image else (), key=lambda each: (each.at, each.name))
-    has_several = volume.pod in view.pods and len(view.pods[volume.pod].replicated) > 1
+    has_several = volume.pod in view.pods and len(view.pods[volume.pod].replicated_volume_ids) > 1
 
     def body(name: str, state: SnapshotState) -> SnapshotBody:
         return {
@@ -162,7 +164,7 @@ def _snapshots(view: View, volume: ReplicatedVolume) -> Iterator[SnapshotBody]:
         state = SnapshotState.TO_BE_DESTROYED if goes else SnapshotState.TAKEN
         found: SnapshotBody = {**body(each.name, state), "at": each.at, "size": float(each.size_mb)}
         if has_several:
-            found["stays"] = staying(view.replicas, volume, each.name)
+            found["stays"] = ids_of_staying_volumes(view.replicas, volume, each.name)
         yield found
     taken = {each.name for each in there}
     yield from (body(name, SnapshotState.ORDERED) for name in volume.take if name not in taken)

@@ -24,8 +24,8 @@ from holdfast.api.context import Current
 from holdfast.api.routes.pod_bodies import status_message
 from holdfast.api.server.bodies import bad_body, field_of
 from holdfast.api.server.parameters import PodType, in_path
-from holdfast.core import orders as od
-from holdfast.core.commands.state import FILE_BYTES
+from holdfast.core import operator_commands as cmd
+from holdfast.core.commands.state import MAX_FILE_BYTES
 from holdfast.core.view import View
 
 router = new_router("state")
@@ -46,7 +46,9 @@ _bad = partial(bad_body, "a multipart/form-data body with one text file in the f
 FILE_BODY = {
     "requestBody": {
         "required": True,
-        "description": f"The file in the field `file`: UTF-8 text of at most {FILE_BYTES} bytes.",
+        "description": (
+            f"The file in the field `file`: UTF-8 text of at most {MAX_FILE_BYTES} bytes."
+        ),
         "content": {
             "multipart/form-data": {
                 "schema": {
@@ -112,7 +114,7 @@ async def refresh_state(context: Current) -> Response:
     The scheduler writes a record again, which succeeds only while it leads. If not, it stops.
     Records are never read again while a scheduler runs.
     """
-    return await context.execute(od.RefreshState("records"))
+    return await context.execute(cmd.RefreshState("records"))
 
 
 _FILES = ok(list[str], "JSON if the request accepts it, else text", ["VERSION"])
@@ -122,7 +124,7 @@ _FILES["content"]["text/plain"] = {"schema": {"type": "string"}, "example": "[VE
 @router.get("/state/files", responses={200: _FILES})
 async def list_files(context: Current, request: Request) -> Response:
     """List the names of the stored files."""
-    names = sorted(context.view.files)
+    names = sorted(context.view.stored_files)
     if "application/json" in request.headers.get("accept", ""):
         return as_json(names)
     return as_text(f"[{', '.join(names)}]")
@@ -133,7 +135,7 @@ async def list_files(context: Current, request: Request) -> Response:
 )
 async def show_file(context: Current, name: FileName) -> Response:
     """Show the content of a file."""
-    return as_text(look_up("file", name, context.view.files))
+    return as_text(look_up("file", name, context.view.stored_files))
 
 
 @router.put(
@@ -145,7 +147,7 @@ async def store_file(context: Current, name: FileName, request: Request) -> Resp
     """Store a small file of the service. A file with the same name is overwritten."""
     _check_name(name)
     content = await _uploaded(request)
-    return await context.execute(od.StoreFile(name, content))
+    return await context.execute(cmd.StoreFile(name, content))
 
 
 @router.get(
@@ -183,10 +185,10 @@ def properties(view: View) -> dict[str, Any]:
     Those for the last status of a task have the pod instance and the task as the value.
     """
     known: dict[str, Any] = {"suppressed": view.suppressed}
-    if view.deployed is not None:
-        updated = view.updating and view.deployed == view.target_id
+    if view.deployed_config_id is not None:
+        updated = view.updating and view.deployed_config_id == view.target_id
         known["last-completed-update-type"] = "UPDATE" if updated else "DEPLOY"
-    known |= {f"{FILE_PROPERTY}{name}": content for name, content in view.files.items()}
+    known |= {f"{FILE_PROPERTY}{name}": content for name, content in view.stored_files.items()}
     known |= {
         f"{pod.name}-{task.name}{STATUS_PROPERTY}": (pod, task)
         for pod in view.pods.values()
@@ -227,10 +229,10 @@ async def _uploaded(request: Request) -> str:
         raise _bad(error.detail.rstrip(".")) from None
     if content is None:
         raise _bad("the field `file` is missing")
-    if len(content) > FILE_BYTES:
+    if len(content) > MAX_FILE_BYTES:
         raise HTTPException(
             400,
-            f"The file has {len(content)} bytes; at most {FILE_BYTES} are allowed. These files "
+            f"The file has {len(content)} bytes; at most {MAX_FILE_BYTES} are allowed. These files "
             "are for small notes, not for data. Nothing was changed.",
         )
     try:

@@ -36,13 +36,13 @@ from holdfast.api.server.paging import (
     Paged,
     counted,
 )
-from holdfast.core.backups.faults import last_made
-from holdfast.core.conditions.availability import State, availability
-from holdfast.core.conditions.checks import still_ready
+from holdfast.core.backups.unreliable import last_backup_time
+from holdfast.core.conditions.availability import AvailabilityState, service_availability
+from holdfast.core.conditions.checks import is_known_to_be_ready
 from holdfast.core.conditions.condition import Condition
-from holdfast.core.conditions.summary import Verdict, of_service
+from holdfast.core.conditions.summary import ServiceHealth, of_service
 from holdfast.core.instances.volumes import volumes_of
-from holdfast.core.moves.zone_majority import crowded, zone_warnings
+from holdfast.core.moves.zone_majority import pod_types_at_risk, zone_warnings
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.progress.replicated import is_fenced
 from holdfast.core.records.replicated import ReplicatedVolume
@@ -214,8 +214,8 @@ MostServices = Annotated[
 ]
 
 _WORST_FIRST = (
-    *(Verdict.CRITICAL, Verdict.FAILING, Verdict.ATTENTION),
-    *(Verdict.CHANGING, Verdict.HEALTHY, Verdict.UNINSTALLED),
+    *(ServiceHealth.CRITICAL, ServiceHealth.FAILING, ServiceHealth.ATTENTION),
+    *(ServiceHealth.CHANGING, ServiceHealth.HEALTHY, ServiceHealth.UNINSTALLED),
 )
 
 
@@ -229,7 +229,7 @@ def status_body(context: Context, page: Page, agents: Targets) -> tuple[StatusBo
     more: StoragesBody = {"storages": storages} if storages else {}
     triggers = list(trigger_bodies(view).values())
     plans: TriggeredBody = {"triggers": triggers} if triggers else {}
-    has_drills = stays and (view.service.drills or view.drills)
+    has_drills = stays and (view.service.drills or view.drill_runs)
     drills: DrilledBody = {"drills": drill_status(view)} if has_drills else {}
     summary = _summary(view, found, states, agents)
     setting: BackupSettingBody = {}
@@ -261,7 +261,7 @@ def _ranked(view: View, found: Found, states: Mapping[str, PodState], page: Page
         words = (state_in_words(view, name, state), _role(view, name, state)) if page.match else ()
         return page.admits([name], *words, *place)
 
-    leaders = (role.leader for role in view.roles.values() if role.leader)
+    leaders = (role.leader for role in view.endpoint_roles.values() if role.leader)
     idle = (name for name, state in states.items() if state is not PodState.RUNNING)
     order = dict.fromkeys([*troubled(each for _, each in found), *leaders, *idle, *states])
     return [name for name in order if name in states and (not page.filters or is_admitted(name))]
@@ -286,14 +286,14 @@ def framework_status_body(
         {
             **_summary(views[each], by_service[each], _states(views[each]), agents),
             "path": path_of(each),
-            "held": each in whole.held,
+            "held": each in whole.waiting_to_deploy,
         }
         for each in page.of(ranked)
     ]
     of_all = conditions_body(name, found, most=0)
     body: FrameworkStatusBody = {
         "framework": name,
-        "at": max((view.at for view in views.values()), default=vitals.now or 0.0),
+        "at": max((view.taken_at for view in views.values()), default=vitals.now or 0.0),
         **conditions_body(name, of_the_scheduler(context)),
         "verdict": of_all["verdict"],
         "summary": of_all["summary"],
@@ -313,21 +313,23 @@ def _states(view: View) -> dict[str, PodState]:
 
 
 def _availability(view: View, found: Found, agents: Targets) -> AvailabilityBody | None:
-    if (result := availability(view, [each for _, each in found])) is None:
+    if (result := service_availability(view, [each for _, each in found])) is None:
         return None
     return {
         "state": result.state.value,
         "next_failure": result.next_failure,
         "assumes_replicas": result.assumes_replicas,
         "text": str(result),
-        "warnings": list(zone_warnings(view, *agents)) if result.state is State.SERVING else [],
+        "warnings": list(zone_warnings(view, *agents))
+        if result.state is AvailabilityState.SERVING
+        else [],
     }
 
 
 async def _agents_for_moves(context: Context) -> Targets:
     """Return the active agents, if a zone has a majority. A slow master must not delay the status,
     and a page that polls must not load the master."""
-    if not any(view.connected and any(crowded(view)) for view in context.views.values()):
+    if not any(view.connected and any(pod_types_at_risk(view)) for view in context.views.values()):
         return move_targets(())
     machines, _ = await ask_for_machines(context, timeout=1.0, max_age=30.0)
     return move_targets(machines or ())
@@ -346,7 +348,7 @@ def _summary(
         return {
             "service": view.service.name,
             "availability": None,
-            "at": view.at,
+            "at": view.taken_at,
             **verdict,
             "pods": [],
             "leaders": {},
@@ -357,13 +359,16 @@ def _summary(
     return {
         "service": view.service.name,
         "availability": _availability(view, found, agents),
-        "at": view.at,
+        "at": view.taken_at,
         **verdict,
         "pods": [
             {"type": spec.type, "count": spec.count, "ready": ready(spec.type, spec.count)}
             for spec in view.service.pods
         ],
-        "leaders": {n: view.roles[n].leader if n in view.roles else None for n in with_role},
+        "leaders": {
+            n: view.endpoint_roles[n].leader if n in view.endpoint_roles else None
+            for n in with_role
+        },
         "backups": [_backup(view, plan) for plan in view.service.backups],
         "without_backups": [
             spec.type
@@ -377,7 +382,7 @@ def _summary(
 
 def _is_ready(view: View, name: str, state: PodState) -> bool:
     runs = state is PodState.RUNNING and not is_fenced(view, view.pods[name])
-    return runs and still_ready(view, name)
+    return runs and is_known_to_be_ready(view, name)
 
 
 def _instance(view: View, name: str, state: PodState) -> InstanceStatusBody:
@@ -388,7 +393,9 @@ def _instance(view: View, name: str, state: PodState) -> InstanceStatusBody:
         "state": state_in_words(view, name, state),
         "ready": _is_ready(view, name, state),
         "role": _role(view, name, state),
-        "leads": [endpoint for endpoint, role in view.roles.items() if role.leader == name],
+        "leads": [
+            endpoint for endpoint, role in view.endpoint_roles.items() if role.leader == name
+        ],
         "agent": held.hostname if held else None,
         "zone": held.zone if held else None,
         "volumes": [_volume(view, name, each) for each in volumes_of(view, pod)] if pod else [],
@@ -397,7 +404,7 @@ def _instance(view: View, name: str, state: PodState) -> InstanceStatusBody:
 
 def _role(view: View, name: str, state: PodState) -> str | None:
     specs = (spec for spec in view.service.endpoints if spec.pod == type_of(name))
-    roles = [view.roles[spec.name] for spec in specs if spec.name in view.roles]
+    roles = [view.endpoint_roles[spec.name] for spec in specs if spec.name in view.endpoint_roles]
     if any(name in role.withheld for role in roles):
         return "disputed"
     if any(role.leader == name for role in roles):
@@ -407,7 +414,7 @@ def _role(view: View, name: str, state: PodState) -> str | None:
 
 
 def _volume(view: View, name: str, volume: Volume | ReplicatedVolume) -> VolumeUseBody:
-    use = view.used.get(volume.id)
+    use = view.volume_use.get(volume.id)
     body: VolumeUseBody = {
         "id": volume.id,
         "path": volume.path,
@@ -424,20 +431,22 @@ def _volume(view: View, name: str, volume: Volume | ReplicatedVolume) -> VolumeU
 
 def _backup(view: View, plan: str) -> BackupStatusBody:
     pod, backup = view.service.backups[plan]
-    record, log = view.backups.get(plan), view.runs.get(plan)
+    record, log = view.backup_records.get(plan), view.backup_runs.get(plan)
     names = [f"{pod.type}-{index}" for index in range(pod.count)]
     owners = [""] if backup.member else names
-    made = [last_made(backup, record, name) for name in owners] if record else []
+    made = [last_backup_time(backup, record, name) for name in owners] if record else []
     had_one = record is not None and any(backup.member or name in names for name in record.made)
     trials = [record.trials[name] for name in names if name in record.trials] if record else []
     trials.sort(key=lambda each: each.at)
     trials = trials[-1:] if backup.member else trials
     trial = next((each for each in trials if each.fault is not None), trials[0] if trials else None)
-    deploy = view.orders.get(DEPLOY) if view.deployed is None else None  # backups begin after it
+    deploy = (
+        view.plan_overrides.get(DEPLOY) if view.deployed_config_id is None else None
+    )  # backups begin after it
     is_paused = (log and log.suspended) or (deploy and deploy.interrupted)
     is_scheduled = backup.schedule and not is_paused
     last = min(made, default=0.0)
-    results = filter(None, map(view.restored.get, names))
+    results = filter(None, map(view.restore_results.get, names))
     return {
         "name": backup.name,
         "pod": pod.type,
@@ -450,7 +459,7 @@ def _backup(view: View, plan: str) -> BackupStatusBody:
         else "lost"
         if had_one
         else "none",
-        "next_backup": next_time(backup.schedule, view.at) if is_scheduled else None,
+        "next_backup": next_time(backup.schedule, view.taken_at) if is_scheduled else None,
         "last_test_restore": trial.at if trial else None,
         "test_restore_passed": trial.fault is None if trial else None,
         "has_verify": bool(backup.verify or backup.verify_every),
@@ -468,7 +477,9 @@ def _endpoints(view: View, leaders: Leaders) -> Iterator[EndpointStatusBody]:
             "name": name,
             "addresses": [str(each.address) for each in found[:MOST_ADDRESSES]],
             "count": len(found),
-            "ready": sum(each.ready and still_ready(view, each.instance) for each in found),
+            "ready": sum(
+                each.ready and is_known_to_be_ready(view, each.instance) for each in found
+            ),
         }
 
 

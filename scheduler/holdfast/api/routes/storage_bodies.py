@@ -7,11 +7,11 @@ from typing_extensions import TypedDict
 
 from holdfast.agent.ceph.rules.state import PoolState, why_unfit
 from holdfast.api.answers import Example
-from holdfast.core.conditions.evidence_age import running_since
+from holdfast.core.conditions.missing_reports import running_since
 from holdfast.core.progress import replicated as work
 from holdfast.core.records.replicated import ReplicatedVolume
-from holdfast.core.replicated.hanging import hangs_since, is_full
-from holdfast.core.replicated.near_copy import nearness_in_words
+from holdfast.core.replicated.hanging_writes import is_pool_full, write_hangs_since
+from holdfast.core.replicated.near_copy import describe_nearest_copy
 from holdfast.core.view import View
 
 
@@ -67,7 +67,7 @@ class ReplicatedBody(TypedDict):
 
 def storage_bodies(view: View) -> list[StorageBody]:
     """Return the classes that the service uses."""
-    return [storage_body(view, name) for name in work.storages(view)]
+    return [storage_body(view, name) for name in work.storage_states(view)]
 
 
 def storage_body(view: View, name: str) -> StorageBody:
@@ -89,11 +89,11 @@ def _health(view: View, name: str, pool: PoolState | None) -> StorageHealth:
     seen = view.replicas.storages.get(name)
     if pool is not None and pool.inactive:
         return StorageHealth.INACTIVE
-    if seen is not None and seen.trouble is not None:
+    if seen is not None and seen.failure is not None:
         return StorageHealth.UNAVAILABLE
     if pool is None:
         return StorageHealth.UNKNOWN
-    if is_full(pool):
+    if is_pool_full(pool):
         return StorageHealth.FULL
     if pool.degraded or pool.unfound or pool.inconsistent:
         return StorageHealth.DEGRADED
@@ -102,13 +102,13 @@ def _health(view: View, name: str, pool: PoolState | None) -> StorageHealth:
 
 def replicated_body(view: View, volume: ReplicatedVolume) -> ReplicatedBody:
     image, claim = view.replicas.image_of(volume), work.claim_of(view, volume)
-    trouble = view.replicas.troubles.get(volume.id)
+    trouble = view.replicas.failures.get(volume.id)
     return {
         "storage": storage_body(view, volume.storage),
         "holder": _holder(view, volume),
         "epoch": claim.epoch if claim else volume.epoch,
         "nearest_copy": nearest_copy(view, volume),
-        "growing_to": work.growing_to(view, volume),
+        "growing_to": work.pending_size_mb(view, volume),
         "snapshots": len(image.snapshots) if image else None,
         "change_fails": trouble.text if trouble else None,
         "fault": _fault(view, volume),
@@ -117,16 +117,16 @@ def replicated_body(view: View, volume: ReplicatedVolume) -> ReplicatedBody:
 
 def _fault(view: View, volume: ReplicatedVolume) -> str | None:
     pod = view.pods.get(volume.pod) if volume.left is None else None
-    if pod is not None and hangs_since(view.evidence, pod, volume.id) is not None:
+    if pod is not None and write_hangs_since(view.evidence, pod, volume.id) is not None:
         return "hanging"
-    if work.damage(view, volume):
+    if work.find_damage(view, volume):
         return "damaged"
     return "unsafe" if (image := view.replicas.image_of(volume)) and image.flaw else None
 
 
 def _holder(view: View, volume: ReplicatedVolume) -> str | None:
     claim, pod = work.claim_of(view, volume), view.pods.get(volume.pod)
-    if claim is None or not claim.clients or view.replicas.why_away(volume.storage):
+    if claim is None or not claim.clients or view.replicas.why_unavailable(volume.storage):
         return None
     if pod is not None and running_since(pod) is not None:
         is_outdated = claim.epoch < work.mounted_epochs(pod).get(volume.id, 0)
@@ -139,8 +139,8 @@ def nearest_copy(view: View, volume: ReplicatedVolume) -> str | None:
     pod = view.pods.get(volume.pod) if volume.left is None else None
     if pod is None or pod.reservation is None:
         return None
-    if view.replicas.lacking([volume.id]):
+    if view.replicas.with_missing_image([volume.id]):
         return "it is missing there"
     if work.fresh_pool(view, volume.storage) is None:
         return f"it is not known where storage {volume.storage} has its copies"
-    return nearness_in_words(view.replicas, volume.storage, pod.reservation)
+    return describe_nearest_copy(view.replicas, volume.storage, pod.reservation)

@@ -8,7 +8,7 @@ from typing_extensions import TypedDict
 from holdfast.api.answers import Example, as_json, documented, need, new_router, ok
 from holdfast.api.context import Current
 from holdfast.api.routes.pod_bodies import need_instance
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as cmd
 from holdfast.core.records.leading import Switchover
 from holdfast.core.view import View
 
@@ -74,7 +74,7 @@ async def switch_over(context: Current, endpoint: Endpoint = None, to: To = None
     name = _endpoint(context.view, endpoint)
     if to is not None:
         need_instance(context.view, to)
-    answer = await context.ask(od.SwitchOver(name, to or ""))
+    answer = await context.ask(cmd.SwitchOver(name, to or ""))
     if answer.status not in (200, 208):
         return as_json(answer.body, answer.status)
     begun = (each for each in context.view.switchovers if each.id == answer.body.get("switchover"))
@@ -97,7 +97,7 @@ def _endpoint(view: View, name: str | None) -> str:
 
 def _no_switchover(view: View) -> str:
     text = f"No endpoint of {view.service.name} has a `switchover`. Nothing was changed."
-    if view.held:
+    if view.ready_made_update_waits:
         return (
             f"{text} The ready-made definition of this release waits for your update, and may have"
             " one: `holdfast status` says how."
@@ -116,5 +116,5 @@ def _body(each: Switchover) -> SwitchoverBody:
         "before": each.before,
         "began": each.began,
         "ended": each.ended,
-        "message": each.text or each.words,
+        "message": each.text or each.description,
     }

@@ -42,7 +42,7 @@ async def require_tool_folders(context: Context, spec: ServiceSpec) -> None:
     present = context.source.view
     running = [each.service for each in present.services.values()]
     refusals = folder_refusals(
-        spec, running, present.policy.site or NO_POLICY, context.find_backups
+        spec, running, present.admission_policy.site or NO_POLICY, context.find_backups
     )
     if refused := await run_in_threadpool(". ".join, refusals):
         raise HTTPException(409, f"{refused}. Nothing was changed.")

@@ -8,7 +8,7 @@ from typing_extensions import TypedDict
 from holdfast.api.answers import Example
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.triggers import RunState
-from holdfast.core.triggers.due import due, next_run, why
+from holdfast.core.triggers.due import describe_trigger, due_triggers, next_scheduled_time
 from holdfast.core.view import View
 
 
@@ -27,9 +27,9 @@ class PlanRunBody(TypedDict):
 
 class TriggersBody(TypedDict):
     """Times are in seconds since the epoch, or null. `last_complete` is when the last run began of
-    which every step has done its work. `next_run` is null without a schedule, or if the plan is
-    `suspended`. `due` are the triggers for which a run has yet to begin or to end, and `waits` is
-    what holds it up. `text` says all this to people."""
+    which every step has done its work. `next_scheduled_time` is null without a schedule, or if the
+    plan is `suspended`. `due` are the triggers for which a run has yet to begin or to end, and
+    `waits` is what holds it up. `text` says all this to people."""
 
     plan: Annotated[str, Example("repair")]
     schedule: Annotated[str, Example("0 3 * * 0")]
@@ -48,7 +48,7 @@ def trigger_bodies(view: View) -> dict[str, TriggersBody]:
     """Return the plans with triggers, by name; none during an uninstall."""
     bodies: dict[str, TriggersBody] = {}
     for name, plan in view.service.triggered.items():
-        triggers, record = plan.triggers, view.triggers.get(name)
+        triggers, record = plan.triggers, view.trigger_records.get(name)
         if triggers is None or record is None:
             continue
         run = record.run
@@ -59,9 +59,9 @@ def trigger_bodies(view: View) -> dict[str, TriggersBody]:
             "after_change": list(triggers.after_change),
             "suspended": record.suspended is not None,
             "last_complete": record.proven or None,
-            "next_run": next_run(triggers, record),
-            "due": [each.value for each in due(triggers, record, view.at)],
-            "waits": view.plan_waits.get(name, ""),
+            "next_run": next_scheduled_time(triggers, record),
+            "due": [each.value for each in due_triggers(triggers, record, view.taken_at)],
+            "waits": view.triggered_plan_waits.get(name, ""),
             "latest_run": None
             if run is None
             else {
@@ -78,9 +78,13 @@ def trigger_bodies(view: View) -> dict[str, TriggersBody]:
 
 
 def _words(view: View, name: str) -> Iterator[str]:
-    triggers, record, now = view.service.plan(name).triggers, view.triggers[name], view.at
+    triggers, record, now = (
+        view.service.plan(name).triggers,
+        view.trigger_records[name],
+        view.taken_at,
+    )
     assert triggers is not None
-    reasons, run = due(triggers, record, now), record.run
+    reasons, run = due_triggers(triggers, record, now), record.run
     if run is not None and run.state is RunState.OPEN:
         yield f"run {run.number} began {duration(now - run.began)} ago"
     elif run is not None and run.state is not RunState.COMPLETE:
@@ -90,13 +94,13 @@ def _words(view: View, name: str) -> Iterator[str]:
         yield f"last complete run began {duration(now - record.proven)} ago"
     else:
         yield "no complete run yet"
-    if reasons and record.open is None:
-        yield f"due, because {why(reasons[0], record)}"
-    elif (time := next_run(triggers, record)) is not None and time > now:
+    if reasons and record.open_run is None:
+        yield f"due, because {describe_trigger(reasons[0], record)}"
+    elif (time := next_scheduled_time(triggers, record)) is not None and time > now:
         yield f"next in {duration(time - now)}"
     if record.suspended is not None:
         yield "SUSPENDED"
-    if waits := view.plan_waits.get(name):
+    if waits := view.triggered_plan_waits.get(name):
         yield f"waits: {waits.removeprefix('it waits ')}"
 
 

@@ -10,7 +10,7 @@ from holdfast.api.answers import Example, as_json, commanded, new_router, ok
 from holdfast.api.context import Current
 from holdfast.api.routes.volumes import owned
 from holdfast.api.server.bodies import bad_body, json_body, json_of
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as cmd
 from holdfast.core.records.uninstall import Uninstalling
 
 router = new_router("uninstall")
@@ -81,7 +81,7 @@ async def uninstall(context: Current, request: Request) -> Response:
     undone.
     """
     name = _name_in(await json_of(request, _bad, BODY_BYTES))
-    answer = await context.ask(od.UninstallService(name))
+    answer = await context.ask(cmd.UninstallService(name))
     message = answer.body["message"]
     if answer.status == 200 and not context.many:
         message += ". Restart the scheduler only with SDK_UNINSTALL=true in its environment"

@@ -113,5 +113,5 @@ def _usage(
 
 def _last_used(view: View, volume: str) -> float | None:
     """Return the use that the executor told last: most agents do not measure volumes."""
-    use = view.used.get(volume)
+    use = view.volume_use.get(volume)
     return use.used if use else None

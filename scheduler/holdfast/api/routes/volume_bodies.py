@@ -9,7 +9,7 @@ from holdfast.api.answers import (
     Example,
 )
 from holdfast.api.routes.storage_bodies import ReplicatedBody
-from holdfast.core.evidence.volumes import Short
+from holdfast.core.evidence.volumes import VolumeShortage
 from holdfast.core.records.encryption import Encryption
 from holdfast.core.view import View
 
@@ -136,13 +136,13 @@ class VolumeState(StrEnum):
 def add_use(view: View, name: str, body: VolumeBody) -> None:
     """Add the last measurement of a volume of that instance."""
     id_ = body["id"]
-    use, known = view.used.get(id_), view.evidence.volumes.get(id_)
+    use, known = view.volume_use.get(id_), view.evidence.volumes.get(id_)
     if use is not None:
         body["used"] = use.used
         body["disk"] = {"size": use.disk, "free": use.free, "inodes": inodes_body(view, id_)}
     if known is not None:
         fault = known.fault.kind if known.fault else None
-        body["measured"] = {"at": known.counted, "due": known.next_report, "fault": fault}
+        body["measured"] = {"at": known.counted_at, "due": known.next_report, "fault": fault}
     if (as_of := used_as_of(view, name, id_)) is not None:
         body["used_as_of"] = as_of
 
@@ -157,7 +157,7 @@ def encryption_body(view: View, id_: str, its: Encryption, state: str) -> Encryp
         "identifier": its.identifier or None,
         "proven": its.proven,
     }
-    if not shredded and (why := view.missing_key(id_, its)):
+    if not shredded and (why := view.why_key_missing(id_, its)):
         body["key_missing"] = why
     return body
 
@@ -166,11 +166,11 @@ def used_as_of(view: View, name: str, id_: str) -> float | None:
     """Return when the use of a volume of that instance was measured, if it is outdated: a
     measurement is missing, or its agent is away."""
     known = view.evidence.volumes.get(id_)
-    if known is None or known.counted is None or id_ not in view.used:
+    if known is None or known.counted_at is None or id_ not in view.volume_use:
         return None
     tasks = view.pods[name].tasks if name in view.pods else ()  # it may have been removed
-    is_away = name in view.link.silent or any(task.uncertain for task in tasks)
-    return known.counted if is_away or view.at - known.counted > FRESH_SECONDS else None
+    is_away = name in view.mesos_link.silent_instances or any(task.uncertain for task in tasks)
+    return known.counted_at if is_away or view.taken_at - known.counted_at > FRESH_SECONDS else None
 
 
 def inodes_body(view: View, id_: str) -> InodesBody | None:
@@ -178,4 +178,8 @@ def inodes_body(view: View, id_: str) -> InodesBody | None:
     known = view.evidence.volumes.get(id_)
     if known is None or not known.inodes:
         return None
-    return {"total": known.inodes, "free": known.inodes_free, "short": Short.INODES in known.short}
+    return {
+        "total": known.inodes,
+        "free": known.inodes_free,
+        "short": VolumeShortage.INODES in known.shortages,
+    }

@@ -14,29 +14,34 @@ from holdfast.api.routes.volume_bodies import (
     add_use,
     encryption_body,
 )
-from holdfast.core.conditions.stamps import finding
-from holdfast.core.instances.encryption import EncryptionState, state_of
+from holdfast.core.conditions.stamps import describe_mismatch
+from holdfast.core.instances.encryption import EncryptionState, encryption_state_of
 from holdfast.core.instances.volumes import AnyVolume
 from holdfast.core.launch.executor_release import checks_stamps
 from holdfast.core.progress.duplicates import last_copy_warning
 from holdfast.core.progress.last_copy import last_copies
-from holdfast.core.progress.replicated import claim_of, copied_from, growing_to, pending_change
+from holdfast.core.progress.replicated import (
+    claim_of,
+    pending_change,
+    pending_size_mb,
+    unfinished_clone_source,
+)
 from holdfast.core.records.causes import CauseCode
-from holdfast.core.records.contents import label_of
-from holdfast.core.records.encryption import encryption_in
+from holdfast.core.records.encryption import encryption_from_labels
 from holdfast.core.records.half_restored import RESTORE_LABEL, is_half_restored
-from holdfast.core.records.moves import BEFORE_SWITCH
+from holdfast.core.records.moves import PHASES_BEFORE_SWITCH
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.records.reservations import Volume
-from holdfast.core.replicated.adoption import found_volume
-from holdfast.core.replicated.copies import is_half_copy
-from holdfast.core.replicated.foreign import later_than
-from holdfast.core.replicated.returning import staying
-from holdfast.core.replicated.supply import why_missing
+from holdfast.core.records.retired_contents import describe_retired_volume
+from holdfast.core.replicated.claim_corrections import record_from_image
+from holdfast.core.replicated.foreign_volumes import newer_foreign_volume_id
+from holdfast.core.replicated.move_copies import is_half_copy
+from holdfast.core.replicated.returning import ids_of_staying_volumes
+from holdfast.core.replicated.supply import why_image_missing
 from holdfast.core.view import View
 from holdfast.core.volumes.duplicate import Duplicate
-from holdfast.core.volumes.from_agent import gives_up
+from holdfast.core.volumes.from_agent import describe_lost_writes
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast_executor.contract.volume_use import VANISHED
 
@@ -63,7 +68,9 @@ def _volumes(view: View, now: float) -> Iterator[VolumeBody]:
         yield from _held(view, pod, _State(VolumeState.IN_USE), now)
     yield from replicated_volumes(view, now)
     for name, move in view.moves.items():
-        why = f"{name} is being copied to it" if move.copies else "a half copy, being given up"
+        why = (
+            f"{name} is being copied to it" if move.wants_target else "a half copy, being given up"
+        )
         target = Pod(*type_and_index(name), move.target)
         for held in _held(view, target, _State(VolumeState.MOVE_TARGET, why, move.since), now):
             yield {**held, "half_copy": True}
@@ -72,15 +79,17 @@ def _volumes(view: View, now: float) -> Iterator[VolumeBody]:
         groups[left.group].append(left.pod)
     for left in view.retired.values():
         together = groups[left.group] if left.group is not None else []
-        label = label_of(left.reason)
-        for held in _held(view, left.former, _State(VolumeState.RETIRED, label, left.at), now):
+        label = describe_retired_volume(left.reason)
+        for held in _held(
+            view, left.former_record, _State(VolumeState.RETIRED, label, left.at), now
+        ):
             if len(together) > 1:
                 held["together"] = together
             if left.reason.code is CauseCode.HALF_COPY:
                 held["half_copy"] = True
             present = view.pods[left.pod].reservation if left.pod in view.pods else None
             if left.reason.code is CauseCode.MOVED and present is not None:
-                held["gives_up"] = gives_up(left, present)
+                held["gives_up"] = describe_lost_writes(left, present)
             yield held
     for item in view.quarantined.values():
         if item.kind == "volume":
@@ -102,7 +111,7 @@ def _volumes(view: View, now: float) -> Iterator[VolumeBody]:
             }
             if item.owner:
                 body["owner"] = item.owner
-            elif (its := encryption_in(item.labels)) is not None:
+            elif (its := encryption_from_labels(item.labels)) is not None:
                 body["encryption"] = encryption_body(
                     view, item.id, its, EncryptionState.UNPROVEN.value
                 )
@@ -123,14 +132,14 @@ def _duplicate_body(view: View, duplicate: Duplicate, now: float) -> VolumeBody:
         "size": sum((each.amount for each in volumes), 0.0),
         "used": None,
         "disk": None,
-        "reason": f"{duplicate.what} is recorded on {duplicate.recorded_where}",
+        "reason": f"{duplicate.description} is recorded on {duplicate.recorded_host_label}",
         "since": duplicate.since,
         "age": max(0.0, now - duplicate.since),
     }
     pod = view.pods.get(duplicate.pod)
-    if pod is not None and duplicate.is_of(pod.reservation):
+    if pod is not None and duplicate.duplicates_part_of(pod.reservation):
         body["duplicate_of"] = VolumeState.IN_USE.value
-    elif any(duplicate.is_of(left.reservation) for left in view.retired.values()):
+    elif any(duplicate.duplicates_part_of(left.reservation) for left in view.retired.values()):
         body["duplicate_of"] = VolumeState.RETIRED.value
     if warning := last_copy_warning(view, duplicate):
         body["last_copy"] = warning
@@ -160,7 +169,9 @@ def _body(
     if state.name is not VolumeState.MISSING:
         add_use(view, name, body)
     if (its := volume.encryption) is not None:
-        body["encryption"] = encryption_body(view, volume.id, its, state_of(volume).value)
+        body["encryption"] = encryption_body(
+            view, volume.id, its, encryption_state_of(volume).value
+        )
         if not volume.created:  # a clone gets its key then
             body["encryption"].pop("key_missing", None)
     return body
@@ -173,7 +184,7 @@ def _held(view: View, pod: Pod, state: _State, now: float) -> Iterator[VolumeBod
         body["stamp"] = _stamp(view, pod, volume)
         if volume.vanished is not None:
             known = view.evidence.volumes.get(volume.id)
-            at, due = (known.counted, known.next_report) if known else (None, now)
+            at, due = (known.counted_at, known.next_report) if known else (None, now)
             body["measured"] = {"at": at, "due": due, "fault": VANISHED}
         if is_half_restored(pod):
             body["half_restored"] = True
@@ -183,7 +194,7 @@ def _held(view: View, pod: Pod, state: _State, now: float) -> Iterator[VolumeBod
 
 def _stamp(view: View, pod: Pod, volume: Volume) -> StampBody:
     if volume.stamp.wrong is not None:
-        return {"state": "wrong", "reason": f"it {finding(volume)}"}
+        return {"state": "wrong", "reason": f"it {describe_mismatch(volume)}"}
     known = view.evidence.volumes.get(volume.id)
     error = known.stamp_error if known is not None else ""
     if volume.stamp.reported is not None:
@@ -196,7 +207,7 @@ def _stamp(view: View, pod: Pod, volume: Volume) -> StampBody:
 
 def _ordered(view: View, body: VolumeBody, now: float) -> VolumeBody:
     """Return the volume, with a mark if an operator ordered its destruction."""
-    intent = view.intents.get(body["id"])
+    intent = view.destroy_intents.get(body["id"])
     if intent is None:
         return body
     return {
@@ -217,9 +228,11 @@ def replicated_volumes(view: View, now: float) -> Iterator[VolumeBody]:
     known = view.replicas
     for volume in sorted(known.volumes.values(), key=_replicated_order):
         yield _replicated(view, volume, now)
-    for id_, (storage, image) in sorted(known.foreign().items()):
-        body = _replicated(view, replace(found_volume(storage, id_, image, now), foreign=True), now)
-        later = later_than(known, id_)
+    for id_, (storage, image) in sorted(known.unrecorded_images().items()):
+        body = _replicated(
+            view, replace(record_from_image(storage, id_, image, now), foreign=True), now
+        )
+        later = newer_foreign_volume_id(known, id_)
         reason = f"{OF_ANOTHER}, and OLDER than volume {later}" if later else OF_ANOTHER
         yield {**body, "reason": reason, "since": None, "age": None}
 
@@ -243,9 +256,12 @@ def _replicated(view: View, volume: ReplicatedVolume, now: float) -> VolumeBody:
         body["half_restored"] = True
     if left and left.reason.code is CauseCode.MOVED:
         body["gives_up"] = f"This gives up all that {volume.pod} has written since its conversion"
-    if volume.group is not None and len(together := view.replicas.left_with(volume)) > 1:
+    if (
+        volume.group is not None
+        and len(together := view.replicas.retired_together_with(volume)) > 1
+    ):
         body["together"] = list(together)
-    if left is not None and (stays := staying(view.replicas, volume)):
+    if left is not None and (stays := ids_of_staying_volumes(view.replicas, volume)):
         body["stays"] = stays
     if volume.foreign and (claim := claim_of(view, volume)) is not None:
         body["owner"] = claim.owner.framework_id
@@ -255,22 +271,24 @@ def _replicated(view: View, volume: ReplicatedVolume, now: float) -> VolumeBody:
 def _replicated_state(view: View, volume: ReplicatedVolume) -> tuple[VolumeState, str | None]:
     """Return its state, and the reason for that or what it waits for."""
     known, left = view.replicas, volume.left
-    trouble, change = known.troubles.get(volume.id), pending_change(view, volume)
-    why = known.why_away(volume.storage) or (trouble.text if trouble else "")
+    trouble, change = known.failures.get(volume.id), pending_change(view, volume)
+    why = known.why_unavailable(volume.storage) or (trouble.text if trouble else "")
     waits = f"it cannot {change}: {why}" if change and why else None
     if volume.destroy:
         for copy in (each for each in known.volumes.values() if each.pod == volume.pod):
-            if copied_from(view, copy) == volume.id:
+            if unfinished_clone_source(view, copy) == volume.id:
                 waits = waits or f"volume {copy.id} still copies from it"
-        return VolumeState.TO_BE_DESTROYED, waits or (label_of(left.reason) if left else None)
+        return VolumeState.TO_BE_DESTROYED, waits or (
+            describe_retired_volume(left.reason) if left else None
+        )
     if volume.foreign and left is None:
         return VolumeState.FOREIGN, waits or f"{volume.pod} takes it over"
     if volume.foreign:
         return VolumeState.FOREIGN, "it was forgotten, and stays in its storage"
-    if missing := why_missing(known, volume):
+    if missing := why_image_missing(known, volume):
         return VolumeState.MISSING, missing
     move = view.moves.get(volume.pod)
-    if left and move and move.phase in BEFORE_SWITCH and volume.id in move.images:
+    if left and move and move.phase in PHASES_BEFORE_SWITCH and volume.id in move.images:
         return VolumeState.MOVE_TARGET, waits or f"{volume.pod} is being copied to it"
     if left is not None and not volume.created:
         return (
@@ -279,12 +297,14 @@ def _replicated_state(view: View, volume: ReplicatedVolume) -> tuple[VolumeState
         )
     if left is not None:
         half = left.partial and not is_half_copy(volume)
-        return VolumeState.RETIRED, (f"{HALF}; " if half else "") + label_of(left.reason)
+        return VolumeState.RETIRED, (f"{HALF}; " if half else "") + describe_retired_volume(
+            left.reason
+        )
     if not volume.created:
         return VolumeState.CREATING, waits
-    size = growing_to(view, volume)
+    size = pending_size_mb(view, volume)
     flaw = image.flaw if (image := known.image_of(volume)) else ""
-    copies = (source := copied_from(view, volume)) and f"it still copies from {source}"
+    copies = (source := unfinished_clone_source(view, volume)) and f"it still copies from {source}"
     return VolumeState.IN_USE, waits or (
         f"it grows to {size} MB" if size else flaw or copies or None
     )

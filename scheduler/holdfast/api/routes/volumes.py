@@ -32,10 +32,10 @@ from holdfast.api.server.paging import (
     counted,
 )
 from holdfast.api.server.parameters import Force, in_path, required_number
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as cmd
 from holdfast.core.instances.volumes import volumes_of
-from holdfast.core.records.contents import label_of
 from holdfast.core.records.pods import Retired
+from holdfast.core.records.retired_contents import describe_retired_volume
 from holdfast.core.view import View
 from holdfast.inputs.units import MEGABYTES
 from holdfast.mesos.inventory import NoInventory
@@ -164,9 +164,13 @@ async def show_history(context: Current, instance: Instances = None) -> Response
         ids = {volume.id for pod in pods for volume in volumes_of(view, pod)}
         known = view.evidence.volumes
         return as_json(
-            {id_: tuple(known[id_].history.uses()) for id_ in sorted(ids) if id_ in known}
+            {
+                id_: tuple(known[id_].history.used_mb_over_time())
+                for id_ in sorted(ids)
+                if id_ in known
+            }
         )
-    return await context.computed(lambda: as_json(view.use_history))
+    return await context.computed(lambda: as_json(view.volume_use_history))
 
 
 @router.get("/volumes/{id:path}", responses=documented(ok(VolumeBody), 404))
@@ -192,7 +196,7 @@ async def destroy_volume(
     """
     if "replicated" not in _volume(context, id, or_snapshot=True):  # its claim tells who uses it
         await refuse_held(context, id)
-    return await context.execute(od.DestroyVolume(id, owner or None))
+    return await context.execute(cmd.DestroyVolume(id, owner or None))
 
 
 @router.post(
@@ -213,12 +217,12 @@ async def shred_volume(context: Current, id: VolumeId) -> Response:
     if key is None:
         _volume(context, id)
     await refuse_held(context, id, needs_master=key is not None and not key.shredded)
-    answer = await context.ask(od.DestroyVolume(id, shred=True))
+    answer = await context.ask(cmd.DestroyVolume(id, shred=True))
     deadline = time.monotonic() + SHRED_SECONDS
     while "waits_for" in answer.body and time.monotonic() < deadline:
         await asyncio.sleep(0.2)
         if not context.view.shortage.keys.known[id].copying:
-            answer = await context.ask(od.DestroyVolume(id, shred=True))
+            answer = await context.ask(cmd.DestroyVolume(id, shred=True))
     return as_json({"message": answer.body["message"]}, answer.status)
 
 
@@ -242,7 +246,7 @@ async def restore_volume(context: Current, id: VolumeOrSnapshot, force: Force = 
     becomes the recorded one.
     """
     _volume(context, id, or_snapshot=True)
-    return await context.execute(od.RestoreVolume(id, force=force))
+    return await context.execute(cmd.RestoreVolume(id, force=force))
 
 
 _GROWN = commanded(
@@ -262,7 +266,7 @@ async def grow_volume(
     The instances restart one after the other, as `max-unavailable` allows. Instances that are
     replaced or added later get at least this size, too. Replicated volumes grow without a restart.
     """
-    return await context.execute(od.GrowVolume(id, _megabytes(size), path or ""))
+    return await context.execute(cmd.GrowVolume(id, _megabytes(size), path or ""))
 
 
 @router.post(
@@ -283,7 +287,7 @@ async def shrink_volume(
     Refused if more than 80 % of the new size are in use, if that is not known, or if `svc.yml`
     asks for more.
     """
-    return await context.execute(od.ShrinkVolume(id, _megabytes(size), path or ""))
+    return await context.execute(cmd.ShrinkVolume(id, _megabytes(size), path or ""))
 
 
 @router.get("/quarantine", responses={200: ok(list[QuarantinedBody])})
@@ -320,7 +324,7 @@ async def forget_retired(context: Current, name: RetiredName) -> Response:
         each["id"] for each in volumes_body(context.view, time.time()) if "replicated" in each
     }
     need("retired reservation, volume or pod instance", name, known)
-    answer = await context.ask(od.ForgetVolume(name))
+    answer = await context.ask(cmd.ForgetVolume(name))
     return as_json({"message": answer.body["message"]}, answer.status)
 
 
@@ -330,7 +334,7 @@ def _retired_body(left: Retired) -> RetiredBody:
         "pod": left.pod,
         "agent": left.reservation.hostname,
         "volumes": [volume.id for volume in left.reservation.volumes],
-        "reason": label_of(left.reason),
+        "reason": describe_retired_volume(left.reason),
         "since": left.at,
     }
 
@@ -358,7 +362,7 @@ async def refuse_held(context: Context, volume_id: str, needs_master: bool = Fal
         log.warning(text)
         return
     leaving = {
-        left.former.executor_id
+        left.former_record.executor_id
         for left in context.view.retired.values()
         if any(volume.id == volume_id for volume in left.reservation.volumes)
     }

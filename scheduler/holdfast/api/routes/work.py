@@ -63,7 +63,7 @@ def work_in_progress(view: View) -> list[WorkBody]:
             "unit": each.unit.value,
             "rate": each.rate,
             "seconds_left": each.seconds_left,
-            "stalled_seconds": each.stalled,
+            "stalled_seconds": each.stalled_seconds,
             "text": each.text,
         }
         for each in all_work(view)

@@ -14,10 +14,10 @@ from typing import NamedTuple
 
 from holdfast.core.adoption.labels import amount_of, ports_of, reserved_for
 from holdfast.core.adoption.twins import find_twins
-from holdfast.core.placement.guardrails import forbidden_place
-from holdfast.core.placement.owner import SERVICE, role_for
+from holdfast.core.placement.guardrails import guardrail_refusal
+from holdfast.core.placement.owner import SERVICE_LABEL, role_for
 from holdfast.core.records.adoption import OldScheduler
-from holdfast.core.records.index import Peers, Place
+from holdfast.core.records.index import AgentLocation, PeerLocations
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.reservations import Port, Volume
 from holdfast.core.records.survey import OldAgent, OldInstance, OldService, Survey
@@ -178,7 +178,7 @@ def _not_adopted_yet(
     service: ServiceSpec, old_service: OldService, pods: Mapping[str, Pod]
 ) -> tuple[list[_NewInstance], dict[str, OldInstance]]:
     """Return the instances of svc.yml and the old ones by name, without those that Holdfast has."""
-    ours = {name: pod for name, pod in pods.items() if not pod.is_foreign}
+    ours = {name: pod for name, pod in pods.items() if not pod.is_unadopted}
     our_volumes = {volume.id for pod in ours.values() for volume in pod.local_volumes}
     new_instances = [
         _NewInstance(spec, index)
@@ -278,8 +278,8 @@ def _reservation_obstacles(
     expected_role = role_for(service, pre_reserved_role)
     for resource in match.resources:
         *parent_roles, role = (info["role"] for info in resource.raw["reservations"])
-        if SERVICE in resource.labels:
-            owner = resource.labels[SERVICE]
+        if SERVICE_LABEL in resource.labels:
+            owner = resource.labels[SERVICE_LABEL]
             yield f"{match.old.name} belongs to the service {owner} of Holdfast. Use that one"
         elif parent_roles != expected_parents:
             needed = parent_roles[-1] if parent_roles else ANY_ROLE
@@ -306,14 +306,14 @@ def _policy_obstacles(
     """Yield an obstacle for each instance on an agent that the policy forbids."""
     for match in matches:
         # Some rules depend on where the other instances of the pod type are.
-        peers: dict[str, Place] = {
+        peers: dict[str, AgentLocation] = {
             pod.name: pod.reservation
             for pod in pods.values()
             if pod.type == match.spec.type and pod.reservation
         }
         peers |= {other.name: other.agent for other in matches if other.spec is match.spec}
         del peers[match.name]
-        if refusal := forbidden_place(guardrails, match.spec, match.agent, Peers(peers)):
+        if refusal := guardrail_refusal(guardrails, match.spec, match.agent, PeerLocations(peers)):
             yield (
                 f"the policy does not allow {match.old.name} on agent {match.agent.hostname}:"
                 f" {refusal.detail} ({refusal.rule}). Ask the policy's operator. {OTHERWISE_COPY}"
@@ -389,7 +389,9 @@ def _differences(match: Match) -> Iterator[str]:
             yield f"{spec.type} has {has} {unit}, and gets only {gets}"
 
 
-def why_forgotten(old_service: OldService, name: str, volumes: Sequence[Volume]) -> str | None:
+def why_old_scheduler_would_destroy(
+    old_service: OldService, name: str, volumes: Sequence[Volume]
+) -> str | None:
     """Return why the old scheduler would destroy these volumes if it got its instance `name` back.
 
     Return None if it would keep them.

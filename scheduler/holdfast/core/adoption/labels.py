@@ -12,9 +12,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from holdfast.core.placement.owner import RESOURCE_ID, Owner
+from holdfast.core.placement.owner import RESOURCE_ID, ReservationOwner
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.reservations import Reservation, Seen
+from holdfast.core.records.reservations import ExistingResources, Reservation
 from holdfast.core.records.survey import OldAgent, OldInstance, OldTask
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Json, Resource
@@ -54,10 +54,10 @@ class Holding:
         return replace(self.reservation, ports=ports)
 
     @property
-    def our_amounts(self) -> Seen:
+    def our_amounts(self) -> ExistingResources:
         """The CPUs, memory, GPUs, ports and volumes that have Holdfast's labels."""
         ours = self.with_our_labels
-        return Seen(
+        return ExistingResources(
             amount_of(ours, "cpus"),
             amount_of(ours, "mem"),
             amount_of(ours, "gpus"),
@@ -165,14 +165,14 @@ def _volumes_first(resources: Iterable[Resource]) -> list[Resource]:
     return sorted(resources, key=lambda resource: resource.persistence_id is None)
 
 
-def calls_to_adopt(holding: Holding, owner: Owner, name: str) -> Iterator[Json]:
+def calls_to_adopt(holding: Holding, owner: ReservationOwner, name: str) -> Iterator[Json]:
     """Yield a call for each resource of the instance `name` that still has the old labels.
 
     The volumes come first. Disk without a volume belongs to the old executor. Holdfast does not
     need that disk, and leaves it alone until the adoption is finished.
     """
     reservation = holding.reservation
-    our_reservation_infos = owner.reservations(name, reservation)
+    our_reservation_infos = owner.reservation_stacks(name, reservation)
     resource_id_of_volume = {volume.id: volume.resource_id for volume in reservation.volumes}
     for resource in _volumes_first(holding.with_old_labels):
         if resource.name == "disk" and resource.persistence_id not in resource_id_of_volume:

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from holdfast.core.adoption.labels import Holding
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Adopting, Pod
+from holdfast.core.records.pods import InstanceAdoption, Pod
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.records.survey import OldService
 from holdfast.core.records.task_records import Task
@@ -17,9 +17,9 @@ from holdfast.mesos.messages import TaskState
 from holdfast.service.model import PodSpec
 
 
-def as_seen(
+def with_observed_tasks(
     ledger: Ledger, pod: Pod, holding: Holding | str, old_service: OldService | str, now: float
-) -> Adopting:
+) -> InstanceAdoption:
     """Return the instance's adoption record with its old tasks brought up to date.
 
     `holding` is what the instance's agent has. For it and for `old_service`, a string is the error
@@ -46,7 +46,7 @@ def as_seen(
     return replace(adoption, tasks=tasks, owed=adoption.owed and bool(tasks) and not has_started)
 
 
-def _unreachable_task(adoption: Adopting, now: float) -> Task:
+def _unreachable_task(adoption: InstanceAdoption, now: float) -> Task:
     """Return the state of an instance whose agent gave no usable response."""
     if not adoption.tasks:
         return Task("", "", "", TaskState.UNREACHABLE, since=now)
@@ -55,7 +55,11 @@ def _unreachable_task(adoption: Adopting, now: float) -> Task:
 
 
 def _observed_task(
-    adoption: Adopting, spec: PodSpec, holding: Holding, old_service: OldService | str, now: float
+    adoption: InstanceAdoption,
+    spec: PodSpec,
+    holding: Holding,
+    old_service: OldService | str,
+    now: float,
 ) -> Task:
     """Return the state of an instance from the old tasks on its agent. The task has no name."""
     is_ready = sum(task.ready for task in holding.old_tasks) >= max(adoption.servers, 1)
@@ -75,9 +79,9 @@ def _observed_task(
     # `proving` is the start of that time.
     previous = adoption.tasks[0] if adoption.tasks else None
     if previous is not None and (previous.id, previous.ready) == (task.id, task.ready):
-        task = replace(task, since=previous.since, proving=previous.proving)
+        task = replace(task, since=previous.since, min_ready_since=previous.min_ready_since)
     elif is_ready and (previous is not None or adoption.owed):
-        task = replace(task, proving=now)
-    if task.proving is not None and now >= task.proving + spec.min_ready_secs:
-        task = replace(task, proving=None)
+        task = replace(task, min_ready_since=now)
+    if task.min_ready_since is not None and now >= task.min_ready_since + spec.min_ready_secs:
+        task = replace(task, min_ready_since=None)
     return task

@@ -10,21 +10,21 @@ All functions read a view, which is a snapshot of the service.
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from holdfast.core.adoption.orders import adopting, without_way_back
-from holdfast.core.adoption.twins import why_not_finished
+from holdfast.core.adoption.commands import describe_unreturnable, instances_in_adoption
+from holdfast.core.adoption.twins import why_twins_prevent_finish
 from holdfast.core.instances.ownership import why_not_ours
-from holdfast.core.records.pods import Pod, Stage
+from holdfast.core.records.pods import AdoptionStage, Pod
 from holdfast.core.view import View
 from holdfast.service.update_preview import NOTHING, InstancePreview
 
 
-class Progress(NamedTuple):
+class InstanceAdoptionState(NamedTuple):
     """The state of one instance in an adoption."""
 
     pod: Pod
     done: bool
     """Whether the instance serves under the scheduler that the operator has chosen for it."""
-    words: str
+    description: str
     """The state as the rest of a sentence that begins with the instance's name."""
 
 
@@ -36,38 +36,38 @@ class AdoptionSummary(NamedTuple):
     """What the operator types next. It is "" while the adoption continues by itself."""
 
 
-def progress(view: View) -> Iterator[Progress]:
+def instance_adoption_states(view: View) -> Iterator[InstanceAdoptionState]:
     """Yield the state of each instance that takes part in the adoption, if there is one."""
     record = view.adoption
     if record is None:
         return
     old = record.scheduler if record.was_running else f"a suspended app of {record.scheduler}"
-    for pod, adoption in adopting(view):
-        if adoption.stage is Stage.BETWEEN:
+    for pod, adoption in instances_in_adoption(view):
+        if adoption.stage is AdoptionStage.BETWEEN:
             state = "is being adopted" if adoption.wanted else f"is being given back to {old}"
-            yield Progress(pod, False, state)
-        elif pod.is_old:
+            yield InstanceAdoptionState(pod, False, state)
+        elif pod.is_run_by_old_scheduler:
             state = f"is being started by {old}" if adoption.owed else f"belongs to {old}"
-            yield Progress(pod, not (adoption.wanted or adoption.owed), state)
+            yield InstanceAdoptionState(pod, not (adoption.wanted or adoption.owed), state)
         else:
-            serves = pod.name not in view.upkeep.down
+            serves = pod.name not in view.maintenance.down
             state = "is adopted" if serves else "is adopted, and must start and stay ready"
-            if any(twin.pod == pod.name for twin in view.twins):
+            if any(twin.pod == pod.name for twin in view.adoption_twins):
                 state += f", but {record.scheduler} has a twin of it"
-            yield Progress(pod, adoption.wanted and serves, state)
+            yield InstanceAdoptionState(pod, adoption.wanted and serves, state)
 
 
-def summary(view: View) -> AdoptionSummary:
+def adoption_summary(view: View) -> AdoptionSummary:
     """Return the state of the adoption, with any twins that keep it from finishing."""
     record = view.adoption
     assert record is not None
-    description, next_command = stage_summary(view)
-    if why := why_not_finished(view.twins, record, view):
+    description, next_command = adoption_summary_without_twins(view)
+    if why := why_twins_prevent_finish(view.adoption_twins, record, view):
         description += f". The adoption cannot finish: {why}"
     return AdoptionSummary(description, next_command)
 
 
-def stage_summary(view: View) -> AdoptionSummary:
+def adoption_summary_without_twins(view: View) -> AdoptionSummary:
     """Return the state of the adoption without a description of its twins."""
     record = view.adoption
     assert record is not None
@@ -78,22 +78,28 @@ def stage_summary(view: View) -> AdoptionSummary:
             text = "the service starts nothing until it adopts its instances"
         return AdoptionSummary(text, "holdfast adopt plan --from SOURCE")
 
-    adopted_count = sum(not pod.is_foreign for pod in view.pods.values())
+    adopted_count = sum(not pod.is_unadopted for pod in view.pods.values())
     text = f"{adopted_count} of {len(view.pods)} instances are adopted from {record.scheduler}"
-    if record.finishing and view.twins:
+    if record.finishing and view.adoption_twins:
         return AdoptionSummary(text, "holdfast adopt finish")
 
-    unfinished = [f"{item.pod.name} {item.words}" for item in progress(view) if not item.done]
+    unfinished = [
+        f"{item.pod.name} {item.description}"
+        for item in instance_adoption_states(view)
+        if not item.done
+    ]
     if record.finishing or unfinished or not adopted_count:
         present_work = unfinished[0] if unfinished else "the adoption is ending"
-        return AdoptionSummary(f"{text}; {view.adoption_waits or present_work}", "")
+        return AdoptionSummary(f"{text}; {view.adoption_wait_reason or present_work}", "")
     if adopted_count < len(view.pods):
         return AdoptionSummary(f"{text}, and the adoption is paused", "holdfast adopt start")
     text += ". While the way back is open, they cannot be moved, resized or restored"
-    return AdoptionSummary(text + without_way_back(view), "holdfast adopt finish")
+    return AdoptionSummary(text + describe_unreturnable(view), "holdfast adopt finish")
 
 
-def in_adoption(previews: Iterable[InstancePreview], view: View) -> Iterator[InstancePreview]:
+def preview_during_adoption(
+    previews: Iterable[InstancePreview], view: View
+) -> Iterator[InstancePreview]:
     """Correct the preview of an update: it does nothing to an instance that is not adopted."""
     for preview in previews:
         why = why_not_ours(view, view.pods.get(preview.name))

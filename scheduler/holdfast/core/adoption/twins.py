@@ -12,9 +12,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from holdfast.core.adoption.labels import reserved_for
-from holdfast.core.placement.owner import RESOURCE_ID, SERVICE
+from holdfast.core.placement.owner import RESOURCE_ID, SERVICE_LABEL
 from holdfast.core.records.adoption import Adoption, OldScheduler
-from holdfast.core.records.pods import Adopting, Pod
+from holdfast.core.records.pods import InstanceAdoption, Pod
 from holdfast.core.records.stored_service import StoredService
 from holdfast.core.records.survey import OldAgent, OldInstance, OldService, Survey
 from holdfast.core.records.twins import Twin
@@ -68,7 +68,7 @@ def find_twins(
     for previous in before:
         if previous.old.name in twins:
             continue
-        if previous.pod in pods and pods[previous.pod].is_old:
+        if previous.pod in pods and pods[previous.pod].is_run_by_old_scheduler:
             continue  # Holdfast has given its instance back, so there is only one copy
         agent = survey.agents.get(previous.old.agent_id)
         twin = _twin(previous.pod, previous.scheduler, previous.old, agent, previous.since)
@@ -82,7 +82,7 @@ def _dcos_commons_suspects(pods: Mapping[str, Pod], old_service: OldService) -> 
     """Yield the instances that have the name of an adopted one, but other volumes or resources."""
     for name, instance in old_service.instances.items():
         pod = pods.get(name)
-        if pod is None or pod.is_old:
+        if pod is None or pod.is_run_by_old_scheduler:
             continue
         if instance.volumes:
             differs = not instance.volumes.issubset(pod.volume_ids)
@@ -92,7 +92,7 @@ def _dcos_commons_suspects(pods: Mapping[str, Pod], old_service: OldService) -> 
             yield _Suspect(name, instance, is_certain=pod.adoption is not None)
 
 
-def _has_other_reservations(adoption: Adopting, instance: OldInstance) -> bool:
+def _has_other_reservations(adoption: InstanceAdoption, instance: OldInstance) -> bool:
     """Return whether the old instance has reservations, and none of those that were adopted."""
     adopted_ids = {
         parse_resource(dict(message)).labels.get(RESOURCE_ID) for message in adoption.resources
@@ -110,7 +110,7 @@ def _marathon_suspects(
     """
     if any(f"{spec.type}-{index}" not in pods for spec, index in service.instances()):
         return  # the unknown instances are those that have yet to be adopted
-    if all(pod.is_old for pod in pods.values()):
+    if all(pod.is_run_by_old_scheduler for pod in pods.values()):
         return
 
     our_volumes = {id_ for pod in pods.values() for id_ in pod.volume_ids}
@@ -125,7 +125,7 @@ def _marathon_suspects(
 
     # In doubt, a new instance counts as the twin of an adopted one, and not as the successor of an
     # instance that Marathon still owned.
-    wiped_and_adopted = [pod.name for pod in wiped if not pod.is_old]
+    wiped_and_adopted = [pod.name for pod in wiped if not pod.is_run_by_old_scheduler]
     for name, instance in zip(wiped_and_adopted, unknown, strict=False):
         yield _Suspect(name, instance, is_certain)
     for surplus in unknown[len(wiped) :]:
@@ -133,7 +133,8 @@ def _marathon_suspects(
 
 
 def _exists_with_old_labels(instance: OldInstance, agent: OldAgent | str | None) -> bool:
-    """Return whether the agent has the instance's volumes, without Holdfast's label `SERVICE`.
+    """Return whether the agent has the instance's volumes, without Holdfast's label
+    `SERVICE_LABEL`.
 
     For an instance without volumes, any of its reservations counts.
     """
@@ -142,7 +143,7 @@ def _exists_with_old_labels(instance: OldInstance, agent: OldAgent | str | None)
     resources = reserved_for(instance, agent)
     if instance.volumes:
         resources = [resource for resource in resources if resource.persistence_id]
-    return any(SERVICE not in resource.labels for resource in resources)
+    return any(SERVICE_LABEL not in resource.labels for resource in resources)
 
 
 def _twin(
@@ -160,20 +161,22 @@ def _twin(
     return Twin(pod_name, scheduler, instance, agent.hostname, runs, since)
 
 
-def why_not_finished(twins: Iterable[Twin], record: Adoption, state: StoredService) -> str | None:
+def why_twins_prevent_finish(
+    twins: Iterable[Twin], record: Adoption, state: StoredService
+) -> str | None:
     """Return why the adoption cannot finish: its twins, and how to remove them. None without."""
     described = "; ".join(twin.description for twin in twins)
-    return f"{described}. {way_out(record, state)}" if described else None
+    return f"{described}. {twin_removal_steps(record, state)}" if described else None
 
 
-def way_out(record: Adoption, state: StoredService) -> str:
+def twin_removal_steps(record: Adoption, state: StoredService) -> str:
     """Return the operator's steps for removing the twins, which is done with the old service.
 
     That would also end the instances which the old service still runs, so they are adopted first.
     """
     steps = "Copy from that twin what you need. Then"
     pods = (state.pods.get(f"{spec.type}-{index}") for spec, index in state.service.instances())
-    if any(pod is None or pod.is_foreign for pod in pods):
+    if any(pod is None or pod.is_unadopted for pod in pods):
         steps += " adopt the remaining instances with `holdfast adopt start`. Only after that,"
     if record.scheduler is OldScheduler.MARATHON:
         return f"{steps} delete the app {record.source}, which destroys the twin with its data"

@@ -10,12 +10,12 @@ secrets is stored. `Shortage`, the state of the service's secrets, has the versi
 from collections.abc import Iterable
 
 from holdfast.core.records.catalog import Backup
-from holdfast.core.shortage import Shortage, number_at
+from holdfast.core.shortage import Shortage, secret_version_at
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ServiceSpec
 
 
-def changed_since(service: ServiceSpec, backup: Backup, shortage: Shortage) -> list[str]:
+def secrets_changed_since(service: ServiceSpec, backup: Backup, shortage: Shortage) -> list[str]:
     """Return the paths of the pod type's secrets that have changed since the backup began.
 
     A secret also counts if its value at that time is unknown, and a later change was seen.
@@ -26,16 +26,18 @@ def changed_since(service: ServiceSpec, backup: Backup, shortage: Shortage) -> l
             used_paths.update(secret.secret for secret in pod_spec.secrets)
     changed_paths = []
     for path, versions in shortage.versions.items():
-        if path in used_paths and number_at(versions, backup.at) != versions[-1].number:
+        if path in used_paths and secret_version_at(versions, backup.at) != versions[-1].number:
             changed_paths.append(path)
     return sorted(changed_paths)
 
 
-def secret_notes(service: ServiceSpec, backups: Iterable[Backup], shortage: Shortage) -> list[str]:
+def changed_secret_warnings(
+    service: ServiceSpec, backups: Iterable[Backup], shortage: Shortage
+) -> list[str]:
     """Return one warning if a secret has changed since any of the backups, or an empty list."""
     paths: set[str] = set()
     for backup in backups:
-        paths.update(changed_since(service, backup, shortage))
+        paths.update(secrets_changed_since(service, backup, shortage))
     if not paths:
         return []
     return [

@@ -26,19 +26,19 @@ from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import NamedTuple
 
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core.backups.tasks import end_task, forgive, task_of
-from holdfast.core.instances.activity import obstacle
+from holdfast.core.backups.tasks import clear_backoff, request_kill, task_of
+from holdfast.core.instances.activity import why_blocked
 from holdfast.core.instances.activity_table import Activity
 from holdfast.core.instances.availability import is_down
 from holdfast.core.outbox import Outbox
-from holdfast.core.pacing import SLICE, take
+from holdfast.core.pacing import SLICE, take_first
+from holdfast.core.records.backup_turns import BackupTurn, is_check, run_of_check
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource, Pod
 from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.core.records.task_records import Task
-from holdfast.core.records.turns import Turn, check_run, is_check
 from holdfast.core.tasks.backup_end import backup_end
 from holdfast.service.model import backup_task
 
@@ -52,7 +52,7 @@ MAX_SCANNED_PER_STEP = 4 * SLICE
 """How many changed instances one step searches for checks that no caller waits for."""
 
 
-class Verdict(Enum):
+class BackupCheckStatus(Enum):
     """The state of a check."""
 
     PENDING = auto()
@@ -63,22 +63,22 @@ class Verdict(Enum):
     """The check has failed, or could not run."""
 
 
-class Answer(NamedTuple):
+class BackupCheckAnswer(NamedTuple):
     """The answer of a check."""
 
-    verdict: Verdict
-    trouble: Trouble | None = None
+    status: BackupCheckStatus
+    failure_code: FailureCode | None = None
     """The failure code of a NO; otherwise None.
 
     UNDECIDED means that the check did not run, so the answer says nothing about the backup: the
     agent is unreachable, or the instance has no reservation, is paused, is being replaced or is
     busy. TIMED_OUT means that the check ran, and did not end in time.
     """
-    words: str = ""
+    message: str = ""
     """The reason for a NO, or the task's last message after a YES."""
 
 
-PENDING = Answer(Verdict.PENDING)
+PENDING = BackupCheckAnswer(BackupCheckStatus.PENDING)
 """The answer of every check that has not ended."""
 
 
@@ -98,9 +98,9 @@ class _CheckProgress:
 
     asked_at: float
     deadline: float
-    turn: Turn | None = None
+    turn: BackupTurn | None = None
     """The request to launch the task for this check. None while the task has other work."""
-    answer: Answer = PENDING
+    answer: BackupCheckAnswer = PENDING
 
 
 class BackupChecks:
@@ -118,14 +118,14 @@ class BackupChecks:
         self._changes = ledger.changes.follow() if ledger.service.backups else {}
         """The names of the instances that have changed. The ledger adds to this ordered set."""
 
-    def answer(
+    def ask(
         self,
         name: str,
         section: str,
         now: float,
         source: BackupSource | None = None,
         seconds: float = LIMIT_SECONDS,
-    ) -> Answer:
+    ) -> BackupCheckAnswer:
         """Return whether the instance can make the backup of that `section` of svc.yml.
 
         With a `source`, return whether the instance can be restored from that backup. The first
@@ -137,18 +137,18 @@ class BackupChecks:
             self._advance(question, now)
         return self._checks[question].answer
 
-    def refusal(self, pod: Pod, task_name: str, now: float) -> str | None:
+    def why_stop_must_wait(self, pod: Pod, task_name: str, now: float) -> str | None:
         """Return why the instance must not stop for its backup yet; None once the check has passed.
 
         The gate, which decides whether an instance may be stopped on purpose, calls this method.
         """
         _, backup = self._ledger.service.backups[task_name]
-        answer = self.answer(pod.name, backup.name, now)
-        if answer.verdict is Verdict.YES:
+        answer = self.ask(pod.name, backup.name, now)
+        if answer.status is BackupCheckStatus.YES:
             return None
-        return answer.words or "its repository is checked before it stops for its backup"
+        return answer.message or "its repository is checked before it stops for its backup"
 
-    def known(self, name: str, section: str) -> Answer | None:
+    def existing_answer(self, name: str, section: str) -> BackupCheckAnswer | None:
         """Return the answer of the check before a backup. Return None if there is no such check."""
         check = self._checks.get(_Question(name, backup_task(section), None))
         return check.answer if check is not None else None
@@ -172,7 +172,7 @@ class BackupChecks:
                 self._advance(question, now)
             elif now > check.deadline + VALID_SECONDS:
                 del self._checks[question]
-        for name in take(self._changes, MAX_SCANNED_PER_STEP):
+        for name in take_first(self._changes, MAX_SCANNED_PER_STEP):
             self._kill_abandoned_checks(name, now)
 
     def _kill_abandoned_checks(self, name: str, now: float) -> None:
@@ -181,11 +181,11 @@ class BackupChecks:
         if pod is None:
             return
         for task in pod.tasks:
-            if not is_check(task.run) or task.dead or task.stopping is not None:
+            if not is_check(task.plan_run) or task.dead or task.stop_cause is not None:
                 continue
             turn = self._ledger.turn_of(name, task.name)
-            if turn is None or turn.run != task.run:
-                end_task(self._ledger, name, task.name, "nobody waits for the check", now)
+            if turn is None or turn.run != task.plan_run:
+                request_kill(self._ledger, name, task.name, "nobody waits for the check", now)
 
     def _advance(self, question: _Question, now: float) -> None:
         """End a pending check if its answer is known. Otherwise have it launched, if possible."""
@@ -195,7 +195,9 @@ class BackupChecks:
             self._end(question, _answer_of_ended_task(task))
         elif reason := self._why_cannot_run(question):
             message = f"{question.instance} {reason}"
-            self._end(question, Answer(Verdict.NO, Trouble.UNDECIDED, message))
+            self._end(
+                question, BackupCheckAnswer(BackupCheckStatus.NO, FailureCode.UNDECIDED, message)
+            )
         elif now >= check.deadline:
             self._end(question, _answer_at_deadline(question, check, task))
         elif check.turn is None and self._is_task_free(question):
@@ -205,12 +207,12 @@ class BackupChecks:
         ledger = self._ledger
         name = question.instance
         mode = Mode.CHECK_RESTORE if question.source else Mode.CHECK_BACKUP
-        run = check_run(mode, self._new_id())
+        run = run_of_check(mode, self._new_id())
         # The check before a backup runs the `member` command, which needs the backup's parameters.
         backup_turn = None if question.source else ledger.turn_of(name, question.task)
         parameters = backup_turn.parameters if backup_turn else {}
-        check.turn = Turn(question.task, run, check.deadline, parameters, question.source)
-        forgive(ledger, name, question.task)
+        check.turn = BackupTurn(question.task, run, check.deadline, parameters, question.source)
+        clear_backoff(ledger, name, question.task)
         ledger.set_turn(name, f"check {question.task}", check.turn)
 
     def _why_cannot_run(self, question: _Question) -> str | None:
@@ -222,7 +224,9 @@ class BackupChecks:
         # A pause matters only if it includes the backup's task.
         is_task_paused = question.task in ledger.paused.get(pod.name, ())
         ignored = [] if is_task_paused else [Activity.PAUSE]
-        conflict = obstacle(ledger, Activity.REPOSITORY_CHECK, pod.name, but=ignored, subject="")
+        conflict = why_blocked(
+            ledger, Activity.REPOSITORY_CHECK, pod.name, ignored=ignored, subject=""
+        )
         if conflict:
             return conflict.lstrip()
         if all(spec.name != question.task for spec in ledger.spec_of(pod).tasks):
@@ -243,44 +247,55 @@ class BackupChecks:
         if task is None:
             return True
         # A launch replaces the task's record. So the other turn must first have read its result.
-        is_result_unread = other_turn is not None and other_turn.run == task.run
+        is_result_unread = other_turn is not None and other_turn.run == task.plan_run
         return task.dead and not is_result_unread
 
-    def _end(self, question: _Question, answer: Answer) -> None:
+    def _end(self, question: _Question, answer: BackupCheckAnswer) -> None:
         """Keep the answer, log a failure, and remove the check's turn."""
         ledger = self._ledger
         name = question.instance
         check = self._checks[question]
         check.answer = answer
-        ledger.changes.look_again(name)
+        ledger.changes.mark_changed(name)
         # LEFT_TO_ANOTHER is no failure: `member` says that another instance makes the backup.
-        if answer.verdict is Verdict.NO and answer.trouble is not Trouble.LEFT_TO_ANOTHER:
+        if (
+            answer.status is BackupCheckStatus.NO
+            and answer.failure_code is not FailureCode.LEFT_TO_ANOTHER
+        ):
             operation = "restore" if question.source else "backup"
-            self._outbox.log(f"{name}: the check before the {operation} failed: {answer.words}")
+            self._outbox.log(f"{name}: the check before the {operation} failed: {answer.message}")
         if check.turn is None:
             return
         ledger.set_turn(name, f"check {question.task}", None)
         task = task_of(ledger, name, question.task)
-        if task is not None and task.run == check.turn.run and task.dead and task.failed:
+        if task is not None and task.plan_run == check.turn.run and task.dead and task.last_failure:
             # The task says NO by failing. That must not count as a failure of the instance.
-            without_failure = replace(task, failures=0, not_before=0.0, failed=None)
+            without_failure = replace(task, failure_count=0, backoff_ends_at=0.0, last_failure=None)
             ledger.put_pod(ledger.pods[name].with_task(without_failure))
 
 
-def _answer_of_ended_task(task: Task) -> Answer:
+def _answer_of_ended_task(task: Task) -> BackupCheckAnswer:
     end = backup_end(task)
-    failure_code = end.trouble
-    if failure_code is Trouble.STOPPED:  # a killed check says nothing about the backup
-        failure_code = Trouble.UNDECIDED
-    return Answer(Verdict.NO if failure_code else Verdict.YES, failure_code, end.words)
+    failure_code = end.failure_code
+    if failure_code is FailureCode.STOPPED:  # a killed check says nothing about the backup
+        failure_code = FailureCode.UNDECIDED
+    return BackupCheckAnswer(
+        BackupCheckStatus.NO if failure_code else BackupCheckStatus.YES,
+        failure_code,
+        end.description,
+    )
 
 
-def _answer_at_deadline(question: _Question, check: _CheckProgress, task: Task | None) -> Answer:
+def _answer_at_deadline(
+    question: _Question, check: _CheckProgress, task: Task | None
+) -> BackupCheckAnswer:
     """Return the NO for a check that has not ended in time. `task` is the task's last launch."""
     name = question.instance
     limit = f"{check.deadline - check.asked_at:.0f} s"
-    if task is not None and check.turn is not None and task.run == check.turn.run:
+    if task is not None and check.turn is not None and task.plan_run == check.turn.run:
         message = f"the check of the repository on the agent of {name} took more than {limit}"
-        return Answer(Verdict.NO, Trouble.TIMED_OUT, message)
+        return BackupCheckAnswer(BackupCheckStatus.NO, FailureCode.TIMED_OUT, message)
     reason = "did not start the check" if check.turn else f"was busy with {question.task}"
-    return Answer(Verdict.NO, Trouble.UNDECIDED, f"{name} {reason} for {limit}")
+    return BackupCheckAnswer(
+        BackupCheckStatus.NO, FailureCode.UNDECIDED, f"{name} {reason} for {limit}"
+    )

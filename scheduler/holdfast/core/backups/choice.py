@@ -17,22 +17,22 @@ service, which has no such option.
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
+from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast.agent.backup.rules.manifest import FILES
 from holdfast.agent.backup.rules.method import restore_command
-from holdfast.agent.backup.rules.trouble import Failed
 from holdfast.agent.backup.rules.work import LATEST
-from holdfast.core.backups.fit import too_small
-from holdfast.core.backups.guardrails import last_class, require_class
+from holdfast.core.backups.fit import check_backup_fits
+from holdfast.core.backups.guardrails import latest_classified_backup, require_data_class
 from holdfast.core.backups.point_in_time import parse_time, require_reachable_time
 from holdfast.core.backups.same_run import (
     backups_of_run,
-    began,
+    format_start_time,
     installation_of,
+    instance_count_at,
     is_for_all_instances,
-    saved_count,
 )
 from holdfast.core.errors import CannotRestore
-from holdfast.core.records.catalog import Backup, Found
+from holdfast.core.records.catalog import Backup, BackupListing
 from holdfast.core.records.pods import BackupSource
 from holdfast.service.backup_section import UNPACK, writable_mounts
 from holdfast.service.instance_names import service_key, type_of
@@ -46,7 +46,7 @@ MAX_SUGGESTED_BACKUPS = 10
 
 
 @dataclass(frozen=True, slots=True)
-class Choice:
+class BackupChoice:
     """The backups that were chosen for a restore."""
 
     pod: PodSpec
@@ -55,11 +55,11 @@ class Choice:
     """The section of `backups` in svc.yml that restores the backups."""
     backups: Mapping[str, Backup]
     """The backups, by the instance that gets each."""
-    for_all: bool
+    first_fills_others: bool
     """Whether only the first instance gets a backup, and the others copy its data."""
     time: str
     """The point in time to restore to: ISO 8601, `latest`, or "" for the time of the backup."""
-    notes: tuple[str, ...]
+    warnings: tuple[str, ...]
     """Warnings for the operator."""
 
     def sources(self, service: str = "") -> dict[str, BackupSource]:
@@ -74,31 +74,31 @@ class Choice:
                 self.time,
                 instance=backup.instance if backup.instance != name else "",
                 service=service,
-                for_all=self.for_all if backup.manifest else None,
+                for_all=self.first_fills_others if backup.manifest else None,
             )
             for name, backup in self.backups.items()
         }
 
 
 @dataclass(frozen=True, slots=True)
-class Beginning:
+class InitialBackups:
     """The backups with which a new service begins."""
 
     sources: Mapping[str, BackupSource]
     """The backups, by the instance that gets each."""
-    notes: tuple[str, ...]
+    warnings: tuple[str, ...]
     """Warnings for the operator."""
 
 
-def in_place(
+def choose_for_restore(
     service: ServiceSpec,
     named: Backup,
-    listing: Found,
+    listing: BackupListing,
     time: str,
     force: bool,
     installations: Collection[str],
     now: float,
-) -> Choice:
+) -> BackupChoice:
     """Return the backups with which a running service goes back to the `named` backup.
 
     `installations` are the current and previous ids of the service's framework.
@@ -118,7 +118,7 @@ def in_place(
     return _checked_choice(pod, spec, named, chosen, listing, time, force, warnings, now)
 
 
-def maker_of(service: ServiceSpec, reference: str) -> str:
+def source_service_of(service: ServiceSpec, reference: str) -> str:
     """Return the service in a reference SERVICE/ID to a backup, or "" for a plain ID.
 
     The caller lists that service's backups for `choose_for_new_service`. `team__db` is read as
@@ -137,15 +137,15 @@ def maker_of(service: ServiceSpec, reference: str) -> str:
     return source_service
 
 
-def first_sources(
+def choose_for_new_service(
     service: ServiceSpec,
     reference: str,
     time: str,
-    listing: Found,
+    listing: BackupListing,
     now: float,
     policy: SitePolicy = NO_POLICY,
     classes: Mapping[str, str] | None = None,
-) -> Beginning:
+) -> InitialBackups:
     """Return the backups with which the instances of a new service begin.
 
     `reference` is the ID of one of the service's own backups, if the service was lost with its
@@ -154,9 +154,9 @@ def first_sources(
 
     No server stops for this restore, so a backup that has failed its test restore may be tried.
     """
-    source_service = maker_of(service, reference)
+    source_service = source_service_of(service, reference)
     backup_id = reference.rpartition("/")[2]
-    named = listing.with_id(backup_id)
+    named = listing.find_by_id(backup_id)
     if named is None:
         raise CannotRestore(_not_found_message(backup_id, source_service or service.name, listing))
     pod, spec = _section_of(service, named)
@@ -173,16 +173,16 @@ def first_sources(
 
     # The chosen backups may be older than the data's class. The latest classified backup shows it.
     guardrails = Guardrails.of(service, policy)
-    class_evidence = [*chosen.values(), *last_class(listing)]
-    require_class(guardrails, source_service or service.name, class_evidence, classes or {})
+    class_evidence = [*chosen.values(), *latest_classified_backup(listing)]
+    require_data_class(guardrails, source_service or service.name, class_evidence, classes or {})
 
     choice = _checked_choice(pod, spec, named, chosen, listing, time, None, warnings, now)
-    warnings = [*choice.notes, *_check_sizes_of_new_service(pod, chosen.values())]
+    warnings = [*choice.warnings, *_check_sizes_of_new_service(pod, chosen.values())]
     if spec.restore_check:
         warnings.append("`restore-check` is NOT run for a new service, since it may need a server")
     if spec.knows_times and not time:
         warnings.append(f"Without the time `{LATEST}`, a log archived after the backup is LEFT OUT")
-    return Beginning(choice.sources(source_service), tuple(warnings))
+    return InitialBackups(choice.sources(source_service), tuple(warnings))
 
 
 def _check_sizes_of_new_service(pod: PodSpec, backups: Iterable[Backup]) -> list[str]:
@@ -193,22 +193,22 @@ def _check_sizes_of_new_service(pod: PodSpec, backups: Iterable[Backup]) -> list
     enforced = any(volume.has_own_file_system for volume in pod.all_volumes)
     warnings = []
     for backup in backups:
-        if warning := too_small(backup, sizes, "Raise `size` in svc.yml", enforced):
+        if warning := check_backup_fits(backup, sizes, "Raise `size` in svc.yml", enforced):
             warnings.append(warning)
     return warnings
 
 
-def _not_found_message(backup_id: str, service: str, listing: Found) -> str:
+def _not_found_message(backup_id: str, service: str, listing: BackupListing) -> str:
     """Return the refusal of an unlisted id. Only a listing without gaps proves it wrong."""
     latest = ", ".join(
-        f"{backup.id} ({backup.instance}, {began(backup)})"
+        f"{backup.id} ({backup.instance}, {format_start_time(backup)})"
         for backup in listing.backups[:MAX_SUGGESTED_BACKUPS]
     )
-    if not listing.unread:
+    if not listing.gaps:
         suggestion = f"The latest are {latest}" if latest else "None was found"
         return f"svc.yml can restore no backup {backup_id} of {service}. {suggestion}"
     sentences = [f"it is not known whether backup {backup_id} of {service} exists"]
-    for repository, reason in listing.unreadable.items():
+    for repository, reason in listing.gap_messages.items():
         sentences.append(f"Repository {repository} cannot be read: {reason}")
     if latest:
         sentences.append(f"The latest that could be listed are {latest}")
@@ -242,7 +242,7 @@ def _first_fills_others(pod: PodSpec, spec: BackupSpec, backup: Backup) -> bool:
 
 
 def _backups_for_all(
-    pod: PodSpec, spec: BackupSpec, named: Backup, listing: Found
+    pod: PodSpec, spec: BackupSpec, named: Backup, listing: BackupListing
 ) -> dict[str, Backup]:
     """Return the backups that restore the entire pod type, by the instance that gets each."""
     is_single_instance = pod.count == 1 and is_for_all_instances(spec, named)
@@ -252,7 +252,7 @@ def _backups_for_all(
 
 
 def _check_instance_count(
-    pod: PodSpec, named: Backup, listing: Found, together: bool, force: bool | None
+    pod: PodSpec, named: Backup, listing: BackupListing, together: bool, force: bool | None
 ) -> list[str]:
     """Refuse a backup that was made with another `count`, or return a warning if it is forced.
 
@@ -267,10 +267,10 @@ def _check_instance_count(
             f"backup {named.id} belongs to {named.instance}, and svc.yml has no such instance."
             f" Raise `count` of {pod.type}, then repeat the command"
         )
-    old_count = saved_count(named, listing)
+    old_count = instance_count_at(named, listing)
     if old_count == pod.count:
         return []
-    if old_count < pod.count and listing.unread and not named.manifest:
+    if old_count < pod.count and listing.gaps and not named.manifest:
         return []  # the old count is derived from the listing, whose gaps may hide instances
 
     lower, higher = sorted((old_count, pod.count))
@@ -319,12 +319,12 @@ def _checked_choice(
     spec: BackupSpec,
     named: Backup,
     chosen: Mapping[str, Backup],
-    listing: Found,
+    listing: BackupListing,
     time: str,
     force: bool | None,
     earlier_warnings: Iterable[str],
     now: float,
-) -> Choice:
+) -> BackupChoice:
     """Apply the rules to each chosen backup, and return the choice with all warnings."""
     warnings = [*earlier_warnings, *_check_count_was_stable(named, chosen, force)]
     wanted_time = parse_time(time) if time and time != LATEST else None
@@ -341,7 +341,7 @@ def _checked_choice(
         if backup.run != named.run:
             warnings.append(
                 f"{backup.instance} has no backup of that run, and gets the OLDER {backup.id} of"
-                f" {began(backup)}"
+                f" {format_start_time(backup)}"
             )
     if named.manifest is None:
         warnings.append(
@@ -350,7 +350,7 @@ def _checked_choice(
         )
     normalized_time = wanted_time.isoformat() if wanted_time else time
     for_all = _first_fills_others(pod, spec, named)
-    return Choice(pod, spec, chosen, for_all, normalized_time, tuple(warnings))
+    return BackupChoice(pod, spec, chosen, for_all, normalized_time, tuple(warnings))
 
 
 def _require_usable(backup: Backup) -> None:

@@ -9,11 +9,11 @@ from collections.abc import Iterable
 from dataclasses import replace
 from math import ceil
 
-from holdfast.core.errors import Conflict, NotFound, Outcome
-from holdfast.core.orders import DeleteBackup
+from holdfast.core.errors import CommandOutcome, Conflict, NotFound
+from holdfast.core.operator_commands import DeleteBackup
 from holdfast.core.records.backups_in_use import needed_backups
-from holdfast.core.records.catalog import Backup, Found
-from holdfast.core.records.journal import STORED_STATUS, Entry
+from holdfast.core.records.catalog import Backup, BackupListing
+from holdfast.core.records.journal import STORED_STATUS, JournalEntry
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource
 from holdfast.service.model import backup_task
@@ -22,7 +22,7 @@ DELETING_SECONDS = 900.0
 """A listing of the repository may still show a backup this long after its deletion began."""
 
 
-def delete_backup(ledger: Ledger, command: DeleteBackup) -> str:
+def approve_backup_deletion(ledger: Ledger, command: DeleteBackup) -> str:
     """Approve the deletion and return the text for the journal, or raise CommandRefused.
 
     If the API then fails to delete the backup, it sends the command again with a `failure`. That
@@ -31,11 +31,11 @@ def delete_backup(ledger: Ledger, command: DeleteBackup) -> str:
     if command.failure:
         raise Conflict(command.failure)
     listing = command.found
-    backup = listing.with_id(command.target)
+    backup = listing.find_by_id(command.target)
     if backup is None:
-        raise NotFound(not_listed(listing, command.target))
-    if instance := restored_into(ledger, backup.id):
-        raise Conflict(being_restored(backup.id, instance))
+        raise NotFound(unlisted_backup_message(listing, command.target))
+    if instance := instance_needing_backup(ledger, backup.id):
+        raise Conflict(backup_in_use_message(backup.id, instance))
     if not backup.stored.complete and _is_backup_task_running(ledger, backup):
         raise Conflict(
             f"{backup.instance} is making a backup, which may be {backup.id}. Nothing was deleted."
@@ -51,7 +51,7 @@ def delete_backup(ledger: Ledger, command: DeleteBackup) -> str:
     return f"Backup {backup.id} of {backup.instance} is being deleted from {backup.repository}"
 
 
-def being_deleted(ledger: Ledger, backup_ids: Iterable[str], now: float) -> str | None:
+def why_being_deleted(ledger: Ledger, backup_ids: Iterable[str], now: float) -> str | None:
     """Return a refusal if one of the backups is being deleted; otherwise None.
 
     The journal has a backup's id, but not its repository. So a copy with the same id in another
@@ -69,35 +69,35 @@ def being_deleted(ledger: Ledger, backup_ids: Iterable[str], now: float) -> str 
     return None
 
 
-def _deletions(ledger: Ledger, backup_id: str) -> list[Entry]:
+def _deletions(ledger: Ledger, backup_id: str) -> list[JournalEntry]:
     """Return the journal's approved deletions of the backup that have not failed, oldest first."""
     # The journal has each command as a line of text. Build the texts to compare with.
-    deletion_prefix = " ".join(DeleteBackup(backup_id).subject()).split()
-    failure_text = " ".join(DeleteBackup(backup_id, failure="any").words())
-    approved: list[Entry] = []
+    deletion_prefix = " ".join(DeleteBackup(backup_id).journal_subject()).split()
+    failure_text = " ".join(DeleteBackup(backup_id, failure="any").journal_description())
+    approved: list[JournalEntry] = []
     for entry in ledger.journal.entries:
         if entry.what == failure_text:
             # Drop only the latest. It may have failed because an earlier deletion holds the lock.
             del approved[-1:]
             continue
         is_deletion = entry.what.split()[: len(deletion_prefix)] == deletion_prefix
-        if is_deletion and entry.status == STORED_STATUS[Outcome.DONE]:
+        if is_deletion and entry.status == STORED_STATUS[CommandOutcome.DONE]:
             approved.append(entry)
     return approved
 
 
-def not_listed(listing: Found, backup_id: str) -> str:
+def unlisted_backup_message(listing: BackupListing, backup_id: str) -> str:
     """Return the error message for an id that the listing of the repositories lacks."""
-    if not listing.unread:
+    if not listing.gaps:
         return f"There is no backup {backup_id}. `holdfast backup list` shows all."
-    gaps = " ".join(f"Repository {name}: {why}." for name, why in listing.unreadable.items())
+    gaps = " ".join(f"Repository {name}: {why}." for name, why in listing.gap_messages.items())
     return f"Backup {backup_id} was not found, but not all backups could be listed. {gaps}"
 
 
-def restored_into(ledger: Ledger, backup_id: str) -> str:
+def instance_needing_backup(ledger: Ledger, backup_id: str) -> str:
     """Return an instance whose restore, or check before a restore, needs the backup; else ""."""
     uses: list[tuple[str, BackupSource | None]] = [
-        *ledger.index.restoring.items(),
+        *ledger.index.restore_sources.items(),
         *needed_backups(ledger),
     ]
     for name, turns in ledger.turns.items():  # the planned launches, which include the checks
@@ -108,7 +108,7 @@ def restored_into(ledger: Ledger, backup_id: str) -> str:
     return ""
 
 
-def being_restored(backup_id: str, instance: str) -> str:
+def backup_in_use_message(backup_id: str, instance: str) -> str:
     """Return the refusal to delete a backup from which the instance is being restored."""
     return (
         f"{instance} is being restored from backup {backup_id}. Nothing was deleted. Repeat the"
@@ -123,7 +123,7 @@ def _is_backup_task_running(ledger: Ledger, backup: Backup) -> bool:
     return task is not None and not task.dead
 
 
-def _is_only_copy(backup: Backup, listing: Found) -> bool:
+def _is_only_copy(backup: Backup, listing: BackupListing) -> bool:
     """Return whether no other good backup, earlier or later, has the data of the same volumes."""
     # The listing only checks for LATER backups with the same data. So pretend that this backup is
     # the oldest. Also pretend that it is supported, since another release may be able to read it.
@@ -131,20 +131,21 @@ def _is_only_copy(backup: Backup, listing: Found) -> bool:
     stored = backup.stored._replace(at=float("-inf"), manifest=manifest, unsupported="")
     as_oldest = replace(backup, stored=stored)
     backups = tuple(as_oldest if listed == backup else listed for listed in listing.backups)
-    return backup.id in Found(backups).last_of_their_data()
+    return backup.id in BackupListing(backups).ids_of_last_copies()
 
 
-def _confirmation_request(backup: Backup, listing: Found) -> str:
+def _confirmation_request(backup: Backup, listing: BackupListing) -> str:
     """Return the refusal to delete the only copy of some data, with the way to confirm it."""
     instance = backup.instance
     text = f"{backup.id} is the last good backup of {instance}"
     has_other_good_backup = any(
-        other.is_like(backup) and other.stored.good and other != backup for other in listing.backups
+        other.has_same_instance_and_section(backup) and other.stored.good and other != backup
+        for other in listing.backups
     )
     if has_other_good_backup:
         text += " that is known to have its data of that time"
-    if listing.unread:
-        text += f", as far as {', '.join(listing.unreadable)} can be read"
+    if listing.gaps:
+        text += f", as far as {', '.join(listing.gap_messages)} can be read"
     return (
         f"{text}. Nothing was deleted. To delete it all the same, type `holdfast backup delete"
         f" {backup.id} --confirm {instance}` (over HTTP: ?last={instance})."

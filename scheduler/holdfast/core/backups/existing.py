@@ -11,17 +11,20 @@ gets the results in an event, and stores them with `store_search_results`.
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from holdfast.agent.backup.rules.trouble import Trouble
-from holdfast.core.records.backups import BackupOf, BackupRecord, Seen
-from holdfast.core.records.catalog import Backup, Found
+from holdfast.agent.backup.rules.failure_codes import FailureCode
+from holdfast.core.records.backup_runs import AllResults
+from holdfast.core.records.backups import BackupRecord, BackupSearchResult, BackupSubject
+from holdfast.core.records.catalog import Backup, BackupListing
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.runs import AllResults
 from holdfast.service.model import ServiceSpec
 
 
-def seen_in(
-    listing: Found, service: ServiceSpec, records: Mapping[str, BackupRecord], results: AllResults
-) -> Iterator[tuple[BackupOf, Seen]]:
+def search_recorded_backups(
+    listing: BackupListing,
+    service: ServiceSpec,
+    records: Mapping[str, BackupRecord],
+    results: AllResults,
+) -> Iterator[tuple[BackupSubject, BackupSearchResult]]:
     """Yield, for each plan and instance, what the listing proves about the last recorded backup.
 
     Yield nothing where the listing proves nothing. `records` (by plan) and `results` must have been
@@ -30,8 +33,8 @@ def seen_in(
     # Pairs of repository and instance. The instance "" stands for the entire repository.
     unreadable = {
         (gap.repository, gap.instance)
-        for gap in listing.unread
-        if gap.trouble is not Trouble.NO_SUCH_BACKUP
+        for gap in listing.gaps
+        if gap.failure_kind is not FailureCode.NO_SUCH_BACKUP
     }
     for plan, (_, spec) in service.backups.items():
         intact = _intact_backups_by_instance(listing, spec.name)
@@ -54,13 +57,16 @@ def seen_in(
             }
             if repositories:
                 is_only_elsewhere = spec.repository not in repositories
-                yield BackupOf(plan, name), Seen(recorded_at, recorded_at, is_only_elsewhere)
+                yield (
+                    BackupSubject(plan, name),
+                    BackupSearchResult(recorded_at, recorded_at, is_only_elsewhere),
+                )
             elif unreadable.isdisjoint({(spec.repository, ""), (spec.repository, name)}):
                 newest_at = max((backup.at for backup in backups), default=0.0)
-                yield BackupOf(plan, name), Seen(recorded_at, newest_at)
+                yield BackupSubject(plan, name), BackupSearchResult(recorded_at, newest_at)
 
 
-def _intact_backups_by_instance(listing: Found, section: str) -> dict[str, list[Backup]]:
+def _intact_backups_by_instance(listing: BackupListing, section: str) -> dict[str, list[Backup]]:
     """Return the undamaged backups that a section of `backups` in svc.yml has made."""
     by_instance: dict[str, list[Backup]] = {}
     for backup in listing.backups:
@@ -81,20 +87,24 @@ def _has_backup_of_running_try(
     return False
 
 
-def note_seen(ledger: Ledger, searches: Mapping[BackupOf, Seen]) -> None:
+def store_search_results(
+    ledger: Ledger, searches: Mapping[BackupSubject, BackupSearchResult]
+) -> None:
     """Store the results of `search_recorded_backups` in the service's records."""
-    ledger.observed.elsewhere = {
-        subject: search.made for subject, search in searches.items() if search.elsewhere
+    ledger.observed.backups_in_previous_repository = {
+        subject: search.recorded_at
+        for subject, search in searches.items()
+        if search.only_in_previous_repository
     }
     for plan, record in list(ledger.backups.items()):
         # For each instance whose last backup is gone: when its newest remaining backup began.
         newest_remaining = dict(record.left)
         for name, recorded_at in record.made.items():
-            search = searches.get(BackupOf(plan, name))
-            if search is None or search.made != recorded_at:
+            search = searches.get(BackupSubject(plan, name))
+            if search is None or search.recorded_at != recorded_at:
                 continue  # no result, or the instance has made another backup since the search
             newest_remaining.pop(name, None)
-            if search.newest != recorded_at:
-                newest_remaining[name] = search.newest
+            if search.newest_found_at != recorded_at:
+                newest_remaining[name] = search.newest_found_at
         if newest_remaining != record.left:
             ledger.put_backup(replace(record, left=newest_remaining))

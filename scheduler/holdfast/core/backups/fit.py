@@ -11,7 +11,9 @@ from holdfast.core.records.catalog import Backup
 from holdfast.service.backup_fit import misfit
 
 
-def too_small(backup: Backup, sizes: Mapping[str, float], remedy: str, enforced: bool) -> str:
+def check_backup_fits(
+    backup: Backup, sizes: Mapping[str, float], remedy: str, enforced: bool
+) -> str:
     """Raise CannotRestore if the data certainly does not fit. Return a warning if it may not fit.
 
     Return "" if the data fits, or if the backup has no manifest. `sizes` has the MB of each new

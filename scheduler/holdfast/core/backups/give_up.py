@@ -9,16 +9,16 @@ phase of the plan `recovery`: `holdfast plan force recovery "restore db-0"`.
 from collections.abc import Callable
 from dataclasses import replace
 
-from holdfast.core.instances.pod_plans import spared_tasks
-from holdfast.core.instances.replace import REPLACE, replace_pod
-from holdfast.core.plans.derive import RECOVERY, RESTORE, paused_recovery, paused_words
+from holdfast.core.instances.pod_plans import tasks_skipped_by_replace
+from holdfast.core.instances.replace import REPLACE_HOOK, replace_pod
+from holdfast.core.plans.derive import RECOVERY, RESTORE, describe_plan_pause, find_recovery_pause
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.service.model import PodSpec
 
 
-def can_give_up(spec: PodSpec, pod: Pod) -> bool:
+def can_give_up_restore(spec: PodSpec, pod: Pod) -> bool:
     """Return whether the instance has an unfinished restore, and may start without its backup."""
     if not is_half_restored(pod):
         return False
@@ -26,35 +26,42 @@ def can_give_up(spec: PodSpec, pod: Pod) -> bool:
         return False  # with any kind of volume, the server would start on a part of the data
     # In these two cases the service would begin empty.
     is_restored_with_others = spec.min_serving_copies is not None
-    is_of_new_service = pod.deployed is None
+    is_of_new_service = pod.deployed_config_id is None
     return not is_restored_with_others and not is_of_new_service
 
 
-def give_up_words(name: str) -> tuple[str, ...]:
+def give_up_arguments(name: str) -> tuple[str, ...]:
     """Return the arguments of the `holdfast` command that gives up the instance's restore."""
     return ("plan", "force", RECOVERY, f"{RESTORE} {name}")
 
 
-def to_give_up(ledger: Ledger, phase: str) -> Pod | None:
+def instance_to_give_up(ledger: Ledger, phase: str) -> Pod | None:
     """Return the instance of a phase such as "restore db-0", if its restore can be given up."""
     phase_kind, _, name = phase.partition(" ")
     pod = ledger.pods.get(name)
-    if phase_kind != RESTORE or pod is None or ledger.rank(name) is None:
+    if phase_kind != RESTORE or pod is None or ledger.position_if_wanted(name) is None:
         return None
-    return pod if can_give_up(ledger.service.pod(pod.type), pod) else None
+    return pod if can_give_up_restore(ledger.service.pod(pod.type), pod) else None
 
 
-def give_up(ledger: Ledger, pod: Pod, new_id: Callable[[], str], now: float) -> str:
+def give_up_restore(ledger: Ledger, pod: Pod, new_id: Callable[[], str], now: float) -> str:
     """Turn the restore into a plain replacement, and return the reply to the operator.
 
     The new instance starts when the task of the restore has stopped.
     """
     # `replaced` describes the instance's predecessor, and names the backup to restore.
-    assert pod.replaced is not None
-    without_backup = replace(pod.replaced, source=None, home=None)
+    assert pod.predecessor is not None
+    without_backup = replace(pod.predecessor, source=None, home=None)
     # The restore skipped the tasks that prepare a new instance. Those of the plan `replace` run.
-    skipped_tasks = spared_tasks(ledger.service, pod, pod.spared)
-    ledger.put_pod(replace(pod, replaced=without_backup, hook=REPLACE, spared=skipped_tasks))
+    skipped_tasks = tasks_skipped_by_replace(ledger.service, pod, pod.tasks_counted_as_done)
+    ledger.put_pod(
+        replace(
+            pod,
+            predecessor=without_backup,
+            pending_hook=REPLACE_HOOK,
+            tasks_counted_as_done=skipped_tasks,
+        )
+    )
     if pod.reservation is not None:
         replace_pod(ledger, pod.name, new_id, now)
 
@@ -64,6 +71,6 @@ def give_up(ledger: Ledger, pod: Pod, new_id: Callable[[], str], now: float) -> 
     )
     if any(task.uncertain for task in pod.tasks):
         reply += ". Its agent is unreachable, so `restore` may still run there"
-    if pause := paused_recovery(ledger.orders.get(RECOVERY), pod.name):
-        reply += f". It may have to wait: {paused_words(pause)}"
+    if pause := find_recovery_pause(ledger.plan_overrides.get(RECOVERY), pod.name):
+        reply += f". It may have to wait: {describe_plan_pause(pause)}"
     return reply

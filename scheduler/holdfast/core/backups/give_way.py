@@ -13,11 +13,16 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from holdfast.core.backups.run_book import RunBook
-from holdfast.core.backups.tasks import end_task
-from holdfast.core.backups.tries import cancel
-from holdfast.core.records.backups_in_use import maker_of, may_remove, needed_backups, removes
+from holdfast.core.backups.tasks import request_kill
+from holdfast.core.backups.tries import cancel_try
+from holdfast.core.records.backup_runs import ResultCode
+from holdfast.core.records.backups_in_use import (
+    instance_that_made,
+    may_remove_backups_of,
+    needed_backups,
+    removes_old_backups,
+)
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.runs import ResultCode
 from holdfast.service.model import backup_task
 
 
@@ -30,7 +35,7 @@ def give_way_to_restores(ledger: Ledger, now: float) -> None:
     # For each section of `backups`: the instance that made a needed backup -> the one that gets it.
     readers_by_section: dict[str, dict[str, str]] = defaultdict(dict)
     for reader, source in needed_backups(ledger):
-        readers_by_section[source.backup][maker_of(reader, source)] = reader
+        readers_by_section[source.backup][instance_that_made(reader, source)] = reader
     for section, reader_by_maker in readers_by_section.items():
         plan = backup_task(section)
         # A turn is the request that the task runs. A task without a turn is being ended already.
@@ -48,20 +53,20 @@ def _end_if_dangerous(
     instance is killed, counts as failed, and is tried again as usual.
     """
     ledger = book.ledger
-    is_to_be_restored = ledger.observed.restores.is_to_stop(name)
-    if is_to_be_restored and removes(book.backup) and book.known(name).running:
-        cancel(book, name, ResultCode.CANCELLED, "it gave way to a restore", now)
+    is_to_be_restored = ledger.observed.restores.would_stop(name)
+    if is_to_be_restored and removes_old_backups(book.backup) and book.results_of(name).running:
+        cancel_try(book, name, ResultCode.CANCELLED, "it gave way to a restore", now)
         # A new log object makes the plan's runner read the results again.
         ledger.put_runs(replace(book.log))
         return
     pod = ledger.pods.get(name)
     if pod is None:
         return
-    task = pod.task(book.task)
-    if task is None or task.stopping is not None:
+    task = pod.task(book.task_name)
+    if task is None or task.stop_cause is not None:
         return
     for maker, reader in reader_by_maker.items():
-        if may_remove(ledger, pod, book.backup.name, maker):
+        if may_remove_backups_of(ledger, pod, book.backup.name, maker):
             reason = f"its `keep` could remove what the restore of {reader} needs"
-            end_task(ledger, name, book.task, reason, now)
+            request_kill(ledger, name, book.task_name, reason, now)
             return

@@ -13,8 +13,8 @@ from collections.abc import Iterable, Mapping
 
 from holdfast.core.errors import CannotRestore
 from holdfast.core.instances.volumes import volumes_of
-from holdfast.core.placement.guardrails import forbidden_location, forbidden_plain
-from holdfast.core.records.catalog import Backup, Found
+from holdfast.core.placement.guardrails import encryption_breach, location_breach
+from holdfast.core.records.catalog import Backup, BackupListing
 from holdfast.core.records.ledger import TARGET_PATH, Ledger, config_path
 from holdfast.core.records.load import Stored
 from holdfast.service.hosted import split_path
@@ -31,7 +31,7 @@ def forbidden_backup(ledger: Ledger, name: str, task_name: str) -> Breach | None
     if not guardrails.applies:
         return None
     # Until an update reaches the instance, it uses the repository of its previous definition.
-    config_id = ledger.config_for(ledger.pods.get(name), may_move=False)
+    config_id = ledger.config_for(ledger.pods.get(name), may_update=False)
     launched_backups = ledger.configs[config_id].backups
     _, backup = launched_backups.get(task_name) or ledger.service.backups[task_name]
     return guardrails.repository(backup.repository)
@@ -44,11 +44,11 @@ def forbidden_restore(ledger: Ledger, name: str) -> Breach | None:
     reservation = pod.reservation if pod is not None else None
     if reservation is None:
         # There is no region yet. Judge the volumes' encryption, and whether the rules are known.
-        return forbidden_plain(guardrails, volumes_of(ledger, pod)) or guardrails.unknown
-    return forbidden_location(guardrails, reservation.region, volumes_of(ledger, pod))
+        return encryption_breach(guardrails, volumes_of(ledger, pod)) or guardrails.unknown
+    return location_breach(guardrails, reservation.region, volumes_of(ledger, pod))
 
 
-def forbidden_own(
+def forbidden_own_backup(
     guardrails: Guardrails, backup_id: str, backup_classes: Iterable[str]
 ) -> Breach | None:
     """Return the breach if the service must not read a backup from its own directories.
@@ -59,7 +59,7 @@ def forbidden_own(
     return guardrails.reads(f"backup {backup_id}", guardrails.service, classes)
 
 
-def require_class(
+def require_data_class(
     guardrails: Guardrails,
     source_service: str,
     backups: Iterable[Backup],
@@ -74,7 +74,7 @@ def require_class(
     for backup in backups:
         classes = (*backup.stored.data_classes, service_classes.get(source_name, ""))
         if source_name == guardrails.service.strip("/"):
-            breach = forbidden_own(guardrails, backup.id, classes)
+            breach = forbidden_own_backup(guardrails, backup.id, classes)
         else:
             breach = guardrails.reads(f"backup {backup.id}", source_service, classes)
         if breach:
@@ -84,7 +84,7 @@ def require_class(
 def forbidden_folder(
     guardrails: Guardrails,
     folder: ToolFolder,
-    listing: Found,
+    listing: BackupListing,
     other_services: Iterable[ServiceSpec],
 ) -> Breach | None:
     """Return the breach if the service must not get access to the tool folder.
@@ -94,19 +94,19 @@ def forbidden_folder(
     are the framework's other services.
     """
     repository = folder.repository
-    in_repository = Found(
+    in_repository = BackupListing(
         tuple(backup for backup in listing.backups if backup.repository == repository)
     )
     if not folder.service:
         # The folder is the service's own. But a namesake on another cluster may have filled it.
-        for backup in last_class(in_repository):
-            if breach := forbidden_own(guardrails, backup.id, backup.stored.data_classes):
+        for backup in latest_classified_backup(in_repository):
+            if breach := forbidden_own_backup(guardrails, backup.id, backup.stored.data_classes):
                 return breach
         return None
 
-    owner = owner_of(folder)
+    owner = tool_folder_owner(folder)
     description = f"the data of {owner} in the repository {repository}"
-    listing_error = listing.unreadable.get(repository)
+    listing_error = listing.gap_messages.get(repository)
     if listing_error and not guardrails.policy.assigned(owner):
         return Breach(
             Rule.DATA_CLASS, f"the class of {description} cannot be read: {listing_error}"
@@ -118,14 +118,17 @@ def forbidden_folder(
     classes = []
     if in_repository.backups or any(_has_own_folder_in(spec, repository) for spec in owner_specs):
         classes.append("")  # "no class", which counts if nothing else is found
-        for backup in (*last_class(in_repository), *last_class(listing)):
+        for backup in (
+            *latest_classified_backup(in_repository),
+            *latest_classified_backup(listing),
+        ):
             classes.extend(backup.stored.data_classes)
         for spec in owner_specs:
             classes.append(Guardrails.of(spec, guardrails.policy).class_name)
     return guardrails.reads(description, owner, classes)
 
 
-def owner_of(folder: ToolFolder) -> str:
+def tool_folder_owner(folder: ToolFolder) -> str:
     """Return the service that the tool folder names. `team__db` leads to the folder of team/db."""
     return folder.service.replace("__", "/").strip("/")
 
@@ -139,7 +142,7 @@ def _has_own_folder_in(service: ServiceSpec, repository: str) -> bool:
     return False
 
 
-def last_class(listing: Found) -> list[Backup]:
+def latest_classified_backup(listing: BackupListing) -> list[Backup]:
     """Return a list with the latest backup that has a data class, or an empty list.
 
     Earlier backups contain the same data, so that class applies to them, too.

@@ -5,8 +5,8 @@ A *run* is one execution of a backup, or of a test restore, for a pod type. The 
 that an operator has started gives up sooner, because the operator waits for it.
 """
 
-from holdfast.agent.backup.rules.trouble import Trouble
-from holdfast.core.records.runs import InstanceResults, Run
+from holdfast.agent.backup.rules.failure_codes import FailureCode
+from holdfast.core.records.backup_runs import BackupRun, InstanceResults
 from holdfast.service.model import BackupSpec
 from holdfast.service.schedule import next_time
 
@@ -16,11 +16,17 @@ HOUR = 3600.0
 UNREACHABLE_SECONDS = 5 * MINUTE
 """A try is given up when its agent has been unreachable this long."""
 
-OF_THE_BACKUP = frozenset({Trouble.DAMAGED, Trouble.COMMAND_FAILED})
+BAD_BACKUP_CODES = frozenset({FailureCode.DAMAGED, FailureCode.COMMAND_FAILED})
 """The failure codes of a test restore that show a bad backup. Other codes say nothing about it."""
 
 _TRANSIENT_FAILURES = frozenset(
-    {Trouble.OTHER, Trouble.UNREACHABLE, Trouble.LOCKED, Trouble.STOPPED, Trouble.UNDECIDED}
+    {
+        FailureCode.OTHER,
+        FailureCode.UNREACHABLE,
+        FailureCode.LOCKED,
+        FailureCode.STOPPED,
+        FailureCode.UNDECIDED,
+    }
 )
 """The failure codes after which another try may succeed without any change."""
 
@@ -46,17 +52,17 @@ def timeout(backup: BackupSpec, stops: bool) -> float:
     return backup.timeout or default
 
 
-def wait_for_instance(run: Run) -> float:
+def max_wait_for_instance(run: BackupRun) -> float:
     """Return how long the run waits for an instance that is down or busy."""
     return 6 * HOUR if run.scheduled else 2 * MINUTE
 
 
-def wait_for_start(run: Run) -> float:
+def max_wait_for_start(run: BackupRun) -> float:
     """Return how long an instance that has its turn may wait for its stop or for an offer."""
     return 6 * HOUR if run.scheduled else 30 * MINUTE
 
 
-def turn_passes(
+def turn_passes_at(
     backup: BackupSpec, is_test: bool, results: InstanceResults, turn_given_at: float
 ) -> float:
     """Return the time at which the next instance gets its turn, even if this one has not finished.
@@ -79,7 +85,7 @@ def turn_passes(
     return min(passes_at, max(next_run_at, turn_given_at + _MIN_TURN_SECONDS))
 
 
-def long_stop(results: InstanceResults) -> float:
+def long_stop_seconds(results: InstanceResults) -> float:
     """Return how long a server may be stopped for its backup before operators are warned."""
     return max(MINUTE, 2 * (results.usual_seconds or 0.0))
 
@@ -95,10 +101,12 @@ def rest_after_stop(down_seconds: float, failed_stops: int) -> float:
     return min(max(4 * down_seconds, backoff), _MAX_REST_SECONDS)
 
 
-def pause_before_retry(run: Run, failure_code: Trouble, tries: int, is_test: bool) -> float | None:
+def pause_before_retry(
+    run: BackupRun, failure_code: FailureCode, tries: int, is_test: bool
+) -> float | None:
     """Return the pause after `tries` failed tries, or None if this run makes no further try."""
     # After damage or a failed command, a new backup may succeed. A test would fail again.
-    may_succeed_anew = not is_test and failure_code in OF_THE_BACKUP
+    may_succeed_anew = not is_test and failure_code in BAD_BACKUP_CODES
     if failure_code not in _TRANSIENT_FAILURES and not may_succeed_anew:
         return None
     pauses: tuple[float, ...] = _SCHEDULED_PAUSES if run.scheduled else _MANUAL_PAUSES

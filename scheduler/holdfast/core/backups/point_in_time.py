@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from holdfast.agent.backup.rules.work import LATEST
 from holdfast.core.backups.same_run import installation_of, is_for_all_instances
 from holdfast.core.errors import CannotRestore
-from holdfast.core.records.catalog import Backup, Found
+from holdfast.core.records.catalog import Backup, BackupListing
 from holdfast.service.model import RESTORE_TIME, BackupSpec
 
 _MAX_QUOTED_LENGTH = 40
@@ -45,7 +45,7 @@ def require_reachable_time(
     command: str,
     backup: Backup,
     wanted_time: datetime | None,
-    listing: Found,
+    listing: BackupListing,
     now: float,
 ) -> None:
     """Raise CannotRestore unless the backup can be restored to `wanted_time`.
@@ -78,12 +78,16 @@ def require_reachable_time(
 
 
 def _alternative_before(
-    spec: BackupSpec, backup: Backup, listing: Found, timestamp: float
+    spec: BackupSpec, backup: Backup, listing: BackupListing, timestamp: float
 ) -> Backup | None:
     """Return the latest good backup of the same data that had ended by `timestamp`, or None."""
     any_instance_will_do = is_for_all_instances(spec, backup)
     for other in listing.backups:  # the latest first
-        has_same_data = other.name == backup.name if any_instance_will_do else other.is_like(backup)
+        has_same_data = (
+            other.name == backup.name
+            if any_instance_will_do
+            else other.has_same_instance_and_section(backup)
+        )
         if not has_same_data or installation_of(other) != installation_of(backup):
             continue
         if other.stored.good and _end_of(other) <= timestamp:

@@ -11,29 +11,34 @@ check of the repositories. `RepositoryProblems` keeps the result of that check i
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.work import FORMER_PASSWORD
 from holdfast.core.effects import Log
 from holdfast.core.errors import Conflict
 from holdfast.core.events import RepositoriesChecked
 from holdfast.core.evidence.volumes import DISK_USED
-from holdfast.core.orders import ChangePassword
-from holdfast.core.records.backups import BackupOf, BackupRecord, Finding, FindingKind
-from holdfast.core.records.catalog import Found, Place, Unread
-from holdfast.core.records.runs import AllResults, Result
+from holdfast.core.operator_commands import ChangePassword
+from holdfast.core.records.backup_runs import AllResults, BackupResult
+from holdfast.core.records.backups import (
+    BackupFinding,
+    BackupFindingKind,
+    BackupRecord,
+    BackupSubject,
+)
+from holdfast.core.records.catalog import BackupFolder, BackupListing, ListingGap
 from holdfast.service.hosted import backup_folder
 from holdfast.service.model import ServiceSpec
 
 _BYTES_PER_MB = 2**20
 
 
-def why_unread(error: Failed, repository: str, index: str = "") -> str:
+def describe_read_failure(error: Failed, repository: str, index: str = "") -> str:
     """Return the message of a failure to read a repository, with advice if there is any.
 
     `index` is the directory of the repository's index, if only the index could not be read.
     """
     text = str(error).rstrip(". ")
-    if error.trouble is Trouble.WRONG_PASSWORD:
+    if error.trouble is FailureCode.WRONG_PASSWORD:
         return (
             f"{text}. To change the password, or if its folders have two, write the other one as"
             f" {FORMER_PASSWORD} into `env-file`, and type `holdfast backup change-password"
@@ -44,7 +49,9 @@ def why_unread(error: Failed, repository: str, index: str = "") -> str:
     return text
 
 
-def recorded(service: ServiceSpec, records: Mapping[str, BackupRecord]) -> set[Place]:
+def recorded_folders(
+    service: ServiceSpec, records: Mapping[str, BackupRecord]
+) -> set[BackupFolder]:
     """Return the directories into which a backup was made, according to the records (by plan)."""
     folders = set()
     for plan, (_, backup) in service.backups.items():
@@ -52,37 +59,41 @@ def recorded(service: ServiceSpec, records: Mapping[str, BackupRecord]) -> set[P
             continue
         for instance in records[plan].made:
             path = backup_folder(service.name, instance, backup.name)
-            folders.add(Place(backup.repository, path))
+            folders.add(BackupFolder(backup.repository, path))
     return folders
 
 
-def with_vanished(listing: Found, expected: set[Place]) -> Found:
+def with_vanished_folders(listing: BackupListing, expected: set[BackupFolder]) -> BackupListing:
     """Return the listing with a gap for each `expected` directory that no repository has."""
     existing_paths = {folder.folder for folder in listing.folders}
     # Pairs of repository and instance. The instance "" stands for the entire repository.
-    reported = {(gap.repository, gap.instance) for gap in listing.unread}
+    reported = {(gap.repository, gap.instance) for gap in listing.gaps}
     reason = (
         "it has no backups, although the scheduler's records know of some. Check its `url`, that"
         " the right disk is mounted, and that no rule of the storage deletes old files. If you"
         " mean to begin anew there, type `holdfast backup now`"
     )
-    gaps = list(listing.unread)
+    gaps = list(listing.gaps)
     for folder in sorted(expected):
         if folder.folder in existing_paths:
             continue
         if reported.isdisjoint({(folder.repository, ""), (folder.repository, folder.instance)}):
-            gaps.append(Unread(folder.repository, Trouble.NO_SUCH_BACKUP, reason, folder.instance))
-    return replace(listing, unread=tuple(gaps))
+            gaps.append(
+                ListingGap(folder.repository, FailureCode.NO_SUCH_BACKUP, reason, folder.instance)
+            )
+    return replace(listing, gaps=tuple(gaps))
 
 
-def emptied(listing: Found, expected: set[Place]) -> list[Place]:
+def emptied_folders(listing: BackupListing, expected: set[BackupFolder]) -> list[BackupFolder]:
     """Return the `expected` directories that exist, but no longer have a complete backup."""
     filled_paths = {backup.place.folder for backup in listing.backups}
     existing = expected & listing.folders
     return sorted(folder for folder in existing if folder.folder not in filled_paths)
 
 
-def gone(listing: Found, service: ServiceSpec, results: AllResults) -> Iterator[Unread]:
+def missing_last_backups(
+    listing: BackupListing, service: ServiceSpec, results: AllResults
+) -> Iterator[ListingGap]:
     """Yield a gap for each instance whose last recorded backup is not in its repository.
 
     The backup is either lost, or only in a repository that svc.yml used before. `results` must
@@ -113,10 +124,10 @@ def gone(listing: Found, service: ServiceSpec, results: AllResults) -> Iterator[
                     f"its last backup {result.backup_id} is GONE. Check that the storage has not"
                     " lost or rolled back files, and type `holdfast backup now`"
                 )
-            yield Unread(spec.repository, Trouble.NO_SUCH_BACKUP, reason, name)
+            yield ListingGap(spec.repository, FailureCode.NO_SUCH_BACKUP, reason, name)
 
 
-def _last_listed_runs(listing: Found) -> dict[str, dict[str, int]]:
+def _last_listed_runs(listing: BackupListing) -> dict[str, dict[str, int]]:
     """Return the number of the last run that has a backup, by directory and then by repository."""
     last_runs: dict[str, dict[str, int]] = {}
     for backup in listing.backups:
@@ -125,7 +136,7 @@ def _last_listed_runs(listing: Found) -> dict[str, dict[str, int]]:
     return last_runs
 
 
-def _last_good_results(results: AllResults, plan: str) -> list[tuple[str, Result]]:
+def _last_good_results(results: AllResults, plan: str) -> list[tuple[str, BackupResult]]:
     """Return each instance that has succeeded in the plan, with its last success."""
     return [
         (name, instance_results.good)
@@ -134,7 +145,7 @@ def _last_good_results(results: AllResults, plan: str) -> list[tuple[str, Result
     ]
 
 
-class RepositoryTroubles:
+class RepositoryProblems:
     """The problems that the last periodic check has found in a service's repositories."""
 
     def __init__(self) -> None:
@@ -145,17 +156,18 @@ class RepositoryTroubles:
         """Since when there has been a warning about a repository's `env-file`, by name."""
         self._nearly_full_since: dict[str, float] = {}
         """Since when a repository's disk has been nearly full, by name."""
-        self.checked = 0.0
+        self.checked_at = 0.0
         """When the last check ended; 0 before the first."""
 
-    def take(self, check: RepositoriesChecked, now: float) -> list[Log]:
+    def on_repositories_checked(self, check: RepositoriesChecked, now: float) -> list[Log]:
         """Keep the result of a check, and return log lines for the changes since the last check."""
         previous = self._last_check
         self._last_check = check
-        self.checked = now
-        self._problem_since = {name: self._problem_since.get(name, now) for name in check.troubles}
+        self.checked_at = now
+        self._problem_since = {name: self._problem_since.get(name, now) for name in check.problems}
         self._warning_since = {
-            name: self._warning_since.get(name, now) for name in (*check.doubts, *check.changing)
+            name: self._warning_since.get(name, now)
+            for name in (*check.env_file_warnings, *check.changing_passwords)
         }
         nearly_full_since = {}
         for name, (used, free) in check.disks.items():
@@ -165,15 +177,15 @@ class RepositoryTroubles:
         self._nearly_full_since = nearly_full_since
         return _log_changes(previous, check)
 
-    def findings(self, service: ServiceSpec) -> Iterator[Finding]:
+    def findings(self, service: ServiceSpec) -> Iterator[BackupFinding]:
         """Yield the messages about repositories that operators see in the service's status."""
         yield from self._problem_findings(service)
         yield from self._disk_findings()
         yield from self._env_file_findings()
 
-    def _problem_findings(self, service: ServiceSpec) -> Iterator[Finding]:
+    def _problem_findings(self, service: ServiceSpec) -> Iterator[BackupFinding]:
         """Yield each problem once for each backup that uses the repository, or else once alone."""
-        for name, problem in self._last_check.troubles.items():
+        for name, problem in self._last_check.problems.items():
             since = self._problem_since[name]
             text = f"repository {name}: {problem}"
             affected = [
@@ -183,38 +195,46 @@ class RepositoryTroubles:
             ]
             for plan, pod_type in affected:
                 at_risk = f"{plan} of {pod_type} is at risk: {text}"
-                yield Finding(FindingKind.AT_RISK, BackupOf(plan, pod_type), since, at_risk)
+                yield BackupFinding(
+                    BackupFindingKind.AT_RISK, BackupSubject(plan, pod_type), since, at_risk
+                )
             if not affected:
-                yield Finding(FindingKind.OTHER_REPOSITORY, BackupOf("", name), since, text)
+                yield BackupFinding(
+                    BackupFindingKind.OTHER_REPOSITORY, BackupSubject("", name), since, text
+                )
 
-    def _disk_findings(self) -> Iterator[Finding]:
+    def _disk_findings(self) -> Iterator[BackupFinding]:
         for name, since in self._nearly_full_since.items():
             used_mb, free_mb = (size // _BYTES_PER_MB for size in self._last_check.disks[name])
             text = f"the disk of repository {name} has {free_mb} of {used_mb + free_mb} MB left"
-            yield Finding(FindingKind.FILLING, BackupOf("", name), since, text)
+            yield BackupFinding(BackupFindingKind.FILLING, BackupSubject("", name), since, text)
 
-    def _env_file_findings(self) -> Iterator[Finding]:
-        for name, warning in self._last_check.doubts.items():
+    def _env_file_findings(self) -> Iterator[BackupFinding]:
+        for name, warning in self._last_check.env_file_warnings.items():
             text = f"the env-file of repository {name}: {warning}"
-            yield Finding(FindingKind.SETTINGS, BackupOf("", name), self._warning_since[name], text)
-        for name in self._last_check.changing:
+            yield BackupFinding(
+                BackupFindingKind.SETTINGS, BackupSubject("", name), self._warning_since[name], text
+            )
+        for name in self._last_check.changing_passwords:
             text = (
                 f"the env-file of repository {name} has {FORMER_PASSWORD}. Move that line to a safe"
                 f" place when `holdfast backup change-password {name}` has succeeded"
             )
-            yield Finding(FindingKind.SETTINGS, BackupOf("", name), self._warning_since[name], text)
+            yield BackupFinding(
+                BackupFindingKind.SETTINGS, BackupSubject("", name), self._warning_since[name], text
+            )
 
 
 def _log_changes(previous: RepositoriesChecked, current: RepositoriesChecked) -> list[Log]:
     """Return log lines for new warnings, for new problems, and for problems that have ended."""
     lines = []
-    for name in sorted(current.doubts.keys() - previous.doubts.keys()):
-        warning = current.doubts[name]
+    for name in sorted(current.env_file_warnings.keys() - previous.env_file_warnings.keys()):
+        warning = current.env_file_warnings[name]
         lines.append(Log(f"the env-file of repository {name}: {warning}", warning=True))
-    for name, problem in current.troubles.items():
-        if name not in previous.troubles:
+    for name, problem in current.problems.items():
+        if name not in previous.problems:
             lines.append(Log(f"repository {name}: {problem}", warning=True))
-    for name in sorted(previous.troubles.keys() - current.troubles.keys()):
+    for name in sorted(previous.problems.keys() - current.problems.keys()):
         lines.append(Log(f"repository {name} works again"))
     return lines
 

@@ -4,23 +4,23 @@ The functions here only write to the ledger (the service's records in memory). T
 the instances, create new volumes, and launch the task that restores the backup. The previous
 volumes are kept, so that the operator can return to them. The callers have checked the restore.
 
-A `BackupSource` names the backup that an instance gets. It is stored in `Pod.replaced`, the
-description of the instance's predecessor, and `Pod.source` returns it.
+A `BackupSource` names the backup that an instance gets. It is stored in `Pod.predecessor`, the
+description of the instance's predecessor, and `Pod.restore_source` returns it.
 """
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.core.backups.guardrails import forbidden_restore
 from holdfast.core.instances import new_volumes
 from holdfast.core.instances.homes import home_of
 from holdfast.core.instances.replace import (
-    REPLACE,
-    begin_with,
-    being_restored,
-    from_backup,
+    REPLACE_HOOK,
+    begin_restore,
+    describe_restore,
     replace_pod,
+    restore_cause,
 )
 from holdfast.core.records.causes import Cause
 from holdfast.core.records.ledger import Ledger
@@ -31,25 +31,25 @@ from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import backup_task
 
-_FAILURES_WITHOUT_MARK = (Trouble.OTHER, Trouble.OUT_OF_MEMORY, Trouble.STOPPED)
+_FAILURES_WITHOUT_MARK = (FailureCode.OTHER, FailureCode.OUT_OF_MEMORY, FailureCode.STOPPED)
 """The failure codes of a restore after which its volumes may lack the mark "half restored"."""
 
 
-def keeps_volumes(ledger: Ledger, pod: Pod, source: BackupSource) -> bool:
+def can_reuse_volumes(ledger: Ledger, pod: Pod, source: BackupSource) -> bool:
     """Return whether the backup can be restored into the instance's current volumes.
 
     This is the case if only a failed restore has run on the volumes, and has marked them as half
     restored. The next restore empties such volumes.
     """
-    if pod.source is None or pod.reservation is None or len(pod.tasks) != 1:
+    if pod.restore_source is None or pod.reservation is None or len(pod.tasks) != 1:
         return False
     if forbidden_restore(ledger, pod.name):
         return False
     (task,) = pod.tasks
     if task.name != backup_task(source.backup):
         return False
-    has_only_failed = task.state is TaskState.FAILED and task.reached is None
-    return has_only_failed and backup_end(task).trouble not in _FAILURES_WITHOUT_MARK
+    has_only_failed = task.state is TaskState.FAILED and task.goal_reached_under is None
+    return has_only_failed and backup_end(task).failure_code not in _FAILURES_WITHOUT_MARK
 
 
 def restore_pod(
@@ -64,12 +64,14 @@ def restore_pod(
 
     `reason` is the cause that is stored with the previous volumes, if not the default one.
     """
-    if pod.replaced is None or not keeps_volumes(ledger, pod, source):
-        return begin_with(ledger, pod, source, new_id, now, reason)  # with new volumes
+    if pod.predecessor is None or not can_reuse_volumes(ledger, pod, source):
+        return begin_restore(ledger, pod, source, new_id, now, reason)  # with new volumes
     # Keep the volumes of the failed restore. Only name the other backup, and forget the failures.
-    tasks = tuple(replace(task, failures=0, not_before=0.0, failed=None) for task in pod.tasks)
-    ledger.put_pod(replace(pod, tasks=tasks, replaced=replace(pod.replaced, source=source)))
-    return being_restored(ledger, pod.name, source)
+    tasks = tuple(
+        replace(task, failure_count=0, backoff_ends_at=0.0, last_failure=None) for task in pod.tasks
+    )
+    ledger.put_pod(replace(pod, tasks=tasks, predecessor=replace(pod.predecessor, source=source)))
+    return describe_restore(ledger, pod.name, source)
 
 
 def restore_all(
@@ -87,12 +89,12 @@ def restore_all(
     count = ledger.service.pod(pod_type).count
     names = [f"{pod_type}-{index}" for index in range(count)]
     first = f"{pod_type}-0"
-    reason = from_backup(sources[first])
-    warnings = "".join(new_volumes.warnings(ledger, name) for name in names)
+    reason = restore_cause(sources[first])
+    warnings = "".join(new_volumes.warnings_suffix(ledger, name) for name in names)
     for name in names:
         pod = ledger.pods.get(name)
         # An instance without a reservation may be about to launch. The plans must make it wait.
-        ledger.changes.look_again(name)
+        ledger.changes.mark_changed(name)
         if name in sources:
             assert pod is not None
             restore_pod(ledger, pod, sources[name], new_id, now, reason)
@@ -120,16 +122,16 @@ def _restart_empty(
     if pod.reservation is not None or pod.volume_ids:
         replace_pod(ledger, pod.name, new_id, now, reason)
         pod = ledger.pods[pod.name]
-    if pod.replaced is None:
+    if pod.predecessor is None:
         return
-    if pod.source is not None:
+    if pod.restore_source is not None:
         # The earlier restore skipped the tasks that prepare empty volumes. They must run after all.
-        pod = replace(pod, hook=REPLACE, spared={})
-    assert pod.replaced is not None
-    ledger.put_pod(replace(pod, replaced=replace(pod.replaced, source=None, home=home)))
+        pod = replace(pod, pending_hook=REPLACE_HOOK, tasks_counted_as_done={})
+    assert pod.predecessor is not None
+    ledger.put_pod(replace(pod, predecessor=replace(pod.predecessor, source=None, home=home)))
 
 
-def begin_from(ledger: Ledger, sources: Mapping[str, BackupSource]) -> None:
+def begin_from_backups(ledger: Ledger, sources: Mapping[str, BackupSource]) -> None:
     """Create the records of a new service's instances that begin with backups (by instance).
 
     The deploy plan's one-time tasks, which prepare empty volumes, count as done (`spared`).
@@ -141,4 +143,6 @@ def begin_from(ledger: Ledger, sources: Mapping[str, BackupSource]) -> None:
         skipped_tasks = {task: ledger.target_id for task in deploy_tasks if spec.ends(task)}
         # A new instance has no predecessor. This empty one only carries the backup.
         predecessor = Predecessor("", "", source)
-        ledger.put_pod(Pod(pod_type, index, replaced=predecessor, spared=skipped_tasks))
+        ledger.put_pod(
+            Pod(pod_type, index, predecessor=predecessor, tasks_counted_as_done=skipped_tasks)
+        )

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from holdfast.agent.backup.rules.caveats import HOSTNAME_WORDS, Caveat, of_hostnames
 from holdfast.core.effects import Log
-from holdfast.core.plans.backup_runs import warning_words
+from holdfast.core.plans.backup_runs import describe_caveats
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.restores import RestoreResult
@@ -21,7 +21,7 @@ from holdfast.mesos.messages import TaskState
 from holdfast.service.hostnames import has_agents_hostname
 
 
-def note_results(ledger: Ledger, changed_names: Iterable[str]) -> Iterator[Log]:
+def update_restore_results(ledger: Ledger, changed_names: Iterable[str]) -> Iterator[Log]:
     """Update the results of the changed instances, and yield a log line for each new result."""
     restores = ledger.observed.restores  # its `results` are an immutable map
     for name in changed_names:
@@ -37,19 +37,19 @@ def note_results(ledger: Ledger, changed_names: Iterable[str]) -> Iterator[Log]:
             restores.results = restores.results.set(name, _with_current_text(ledger, pod, previous))
         for task in pod.tasks:
             # A backup's task has a `run` for all its other work: backups, tests and checks.
-            is_restore = task.name in ledger.service.backups and not task.run
+            is_restore = task.name in ledger.service.backups and not task.plan_run
             if not is_restore or task.state is not TaskState.FINISHED:
                 continue
             result = _with_current_text(ledger, pod, _reported_result(task, reservation_id))
             restores.results = restores.results.set(name, result)
-            if result != previous and name in ledger.index.restoring:
+            if result != previous and name in ledger.index.restore_sources:
                 yield Log(result.text, warning=bool(result.caveats))
 
 
 def _reported_result(task: Task, reservation_id: str) -> RestoreResult:
     """Return the result as the finished task has reported it, still without a text."""
     end = backup_end(task)
-    details = end.words if end.caveats else end.words.partition(": ")[2]
+    details = end.description if end.caveats else end.description.partition(": ")[2]
     return RestoreResult(
         task=task.name,
         resource_id=reservation_id,
@@ -66,7 +66,7 @@ def _with_current_text(ledger: Ledger, pod: Pod, result: RestoreResult) -> Resto
     caveats, details = _for_current_hostname(ledger, pod, result.reported_caveats, result.details)
     outcome = "was NOT restored" if caveats & Caveat.RESTORED_NOTHING else "was restored"
     text = f"{pod.name} {outcome}"
-    if warnings := warning_words(caveats, details):
+    if warnings := describe_caveats(caveats, details):
         text += f". {warnings}"
     return replace(result, caveats=caveats, text=text)
 

@@ -10,16 +10,16 @@ from collections.abc import Mapping, Sequence
 from itertools import count
 
 from holdfast.agent.backup.rules.manifest import FILES
-from holdfast.core.disruption.cordon import closed
+from holdfast.core.disruption.cordon import maintenance_refusal
 from holdfast.core.errors import CannotRestore
-from holdfast.core.instances.homes import former_data, home_of
+from holdfast.core.instances.homes import home_of, retired_before_restore
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.difference import Placement
-from holdfast.core.placement.evaluate import place
-from holdfast.core.placement.owner import ExecutorShare, Owner
+from holdfast.core.placement.evaluate import place_new_instance
+from holdfast.core.placement.owner import ExecutorShare, ReservationOwner
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.catalog import Backup
-from holdfast.core.records.index import Peers
+from holdfast.core.records.index import PeerLocations
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.reservations import Reservation
 from holdfast.mesos.room import Room
@@ -33,7 +33,7 @@ FORCE_HINT = "With --force the instances stop now, and wait until there is room"
 """The last sentence of a refusal."""
 
 
-def new_places(
+def simulate_new_reservations(
     ledger: Ledger, spec: PodSpec, names: Sequence[str], room: Room, executor: ExecutorShare
 ) -> dict[str, Reservation]:
     """Return a reservation that each instance could get after it has stopped, by name.
@@ -64,7 +64,9 @@ def new_places(
     )
 
 
-def must_fit_disk(ledger: Ledger, name: str, backup: Backup, planned: Reservation) -> None:
+def require_free_disk_space(
+    ledger: Ledger, name: str, backup: Backup, planned: Reservation
+) -> None:
     """Raise CannotRestore if the agent's disk has less measured free space than the backup needs.
 
     Mesos counts only reservations, not what other programs write to the disk. The executor measures
@@ -80,7 +82,7 @@ def must_fit_disk(ledger: Ledger, name: str, backup: Backup, planned: Reservatio
     if any(volume.kind is not VolumeKind.ROOT for volume in (*current.volumes, *planned.volumes)):
         return
     for volume in current.volumes:
-        usage = ledger.observed.used.get(volume.id)
+        usage = ledger.observed.volume_use.get(volume.id)
         if usage is None:
             continue
         # With an XFS quota, the executor measures the volume and not the disk.
@@ -109,7 +111,7 @@ class _PlacementSimulation:
         executor: ExecutorShare,
     ) -> None:
         self._ledger = ledger
-        self._owner = Owner(
+        self._owner = ReservationOwner(
             ledger.service, ledger.framework_id or "", executor, guardrails=ledger.guardrails
         )
         """The service in whose name the resources would be reserved."""
@@ -123,10 +125,11 @@ class _PlacementSimulation:
             if pod.type == spec.type and pod.reservation is not None
         }
         """The current reservation of each instance of the pod type."""
-        self._peers = Peers(self._current).without(*names)
+        self._peers = PeerLocations(self._current).without(*names)
         """The locations of the other and the already placed instances, for placement rules."""
         self.specs = {
-            name: self._with_current_sizes(ledger.sized(spec, name), name) for name in names
+            name: self._with_current_sizes(ledger.with_requested_sizes(spec, name), name)
+            for name in names
         }
         """The spec of each instance to place, with the volume sizes that it would get."""
         self.reservations: dict[str, Reservation] = {}
@@ -142,24 +145,24 @@ class _PlacementSimulation:
         """Add the resources that the instance frees by stopping to the pool of its agent."""
         ledger = self._ledger
         pod = ledger.pods.get(name)
-        if pod is not None and pod.reservation is None and pod.home is not None:
+        if pod is not None and pod.reservation is None and pod.address_before_restore is not None:
             # The instance has just left its reservation for another restore. Its tasks may still be
             # stopping there, so use its record from before that restore.
-            retired = former_data(ledger.retired.values(), (), name)
+            retired = retired_before_restore(ledger.retired.values(), (), name)
             if retired is not None:
-                pod = retired.former
+                pod = retired.former_record
         if pod is None or pod.reservation is None:
             return
         reservation = pod.reservation
         pool = pool_by_agent.get(reservation.agent_id)
         if pool is None:
             return
-        free = pool.free(reservation.pre_reserved_role)
+        free = pool.copy_of_free(reservation.pre_reserved_role)
         if any(task.running for task in pod.tasks):
             # No offer may have confirmed the resources yet, but running tasks prove them.
-            reservation = reservation.settled()
-        free.give_back(reservation.certain)
-        pool.leave(free)  # makes `free` the pool's remaining resources
+            reservation = reservation.with_all_existing()
+        free.add_as_unreserved(reservation.surely_existing)
+        pool.set_free(free)  # makes `free` the pool's remaining resources
 
     def _with_current_sizes(self, spec: PodSpec, name: str) -> PodSpec:
         """Return the spec with volumes at least as large as the instance's current ones."""
@@ -181,7 +184,7 @@ class _PlacementSimulation:
                 continue
             region = ledger.service.region or (current or pool).region
             # A host that is closed to new instances, as for maintenance, gives a refusal.
-            outcome = closed(ledger, pool.hostname) or place(
+            outcome = maintenance_refusal(ledger, pool.hostname) or place_new_instance(
                 self._owner, spec, name, pool, self._peers, region, self._dummy_ids.__next__
             )
             if isinstance(outcome, Placement):

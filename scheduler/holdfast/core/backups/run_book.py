@@ -15,15 +15,22 @@ from typing import NamedTuple
 
 from holdfast.core.backups import limits
 from holdfast.core.backups.guardrails import forbidden_backup, forbidden_restore
-from holdfast.core.instances.activity import obstacle
-from holdfast.core.instances.activity_table import OF_PEERS, REFUSE, WAIT, Activity
+from holdfast.core.instances.activity import why_blocked
+from holdfast.core.instances.activity_table import CHECKED_BY_GATE, REFUSE, WAIT, Activity
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.outside_volumes import why_stop_erases
-from holdfast.core.records.backups_in_use import may_remove, removes
+from holdfast.core.records.backup_runs import (
+    KEPT_BACKUP_RUNS,
+    BackupResult,
+    BackupRun,
+    BackupRunLog,
+    InstanceResults,
+    ResultCode,
+)
+from holdfast.core.records.backups_in_use import may_remove_backups_of, removes_old_backups
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.runs import HISTORY, InstanceResults, Result, ResultCode, Run, RunLog
 from holdfast.service.instance_names import names_of
 from holdfast.service.model import backup_task
 
@@ -45,20 +52,20 @@ class RunBook:
         self.ledger = ledger
         self.plan = plan
         """The plan's name: `backup-NAME` or `verify-NAME`."""
-        self.task = backup_task(plan.partition("-")[2])
+        self.task_name = backup_task(plan.partition("-")[2])
         """The name of the task that both plans launch: `backup-NAME`."""
-        pod_spec, backup_spec = ledger.service.backups[self.task]
-        self.pod = pod_spec
+        pod_spec, backup_spec = ledger.service.backups[self.task_name]
+        self.pod_spec = pod_spec
         """The pod type that is backed up."""
         self.backup = backup_spec
         """The section of `backups` in svc.yml."""
-        self.verifies = plan != self.task
+        self.is_test_restore = plan != self.task_name
         """Whether the plan makes test restores, and not backups."""
-        self.stops = self.backup.stops and not self.verifies
+        self.stops_server = self.backup.stops and not self.is_test_restore
         """Whether an instance's server is stopped during its try (`snapshot: stop`)."""
-        self.timeout = limits.timeout(self.backup, self.stops)
+        self.timeout = limits.timeout(self.backup, self.stops_server)
         """The time limit of one try, in seconds."""
-        self._names = names_of(self.pod.type, self.pod.count)
+        self._names = names_of(self.pod_spec.type, self.pod_spec.count)
         """The instances that svc.yml asks for."""
         self._cached_results: list[InstanceResults] = []
         """The last return value of `all_results`."""
@@ -66,27 +73,27 @@ class RunBook:
         """The ledger's immutable map of results from which that value was computed."""
 
     @property
-    def log(self) -> RunLog:
+    def log(self) -> BackupRunLog:
         """The plan's recent runs, and the state of its schedule."""
         return self.ledger.runs[self.plan]
 
     @property
-    def orders(self) -> PlanOverrides:
+    def overrides(self) -> PlanOverrides:
         """The stored number and parameters of the latest run, and whether the plan is paused."""
-        return self.ledger.orders.get(self.plan, PlanOverrides(self.plan, interrupted=True))
+        return self.ledger.plan_overrides.get(self.plan, PlanOverrides(self.plan, interrupted=True))
 
     @property
     def is_paused(self) -> bool:
         """Whether the plan or one of its phases is paused, so that no turns are given."""
-        overrides = self.orders
+        overrides = self.overrides
         return overrides.interrupted or bool(overrides.phases)
 
     @property
     def is_scheduled(self) -> bool:
         """Whether svc.yml has the plan run automatically."""
-        return bool(self.backup.verify_every if self.verifies else self.backup.schedule)
+        return bool(self.backup.verify_every if self.is_test_restore else self.backup.schedule)
 
-    def names(self, run: Run | None = None) -> Sequence[str]:
+    def instance_names(self, run: BackupRun | None = None) -> Sequence[str]:
         """Return the instances that svc.yml asks for. With a `run`, only those in the run."""
         if run is None:
             return self._names
@@ -94,7 +101,7 @@ class RunBook:
             return [run.only] if run.only in self._names else []
         return self._names[: run.count]
 
-    def recorded(self) -> Sequence[InstanceResults]:
+    def all_results(self) -> Sequence[InstanceResults]:
         """Return the results of each instance that svc.yml asks for and that has any."""
         results_of_all_plans = self.ledger.results
         if self._cache_source is not results_of_all_plans:
@@ -107,59 +114,63 @@ class RunBook:
             self._cache_source = results_of_all_plans
         return self._cached_results
 
-    def known(self, name: str) -> InstanceResults:
+    def results_of(self, name: str) -> InstanceResults:
         """Return the instance's results in this plan. They are empty if it has none."""
         return self.ledger.results.get((self.plan, name)) or InstanceResults(self.plan, name)
 
-    def put(self, results: InstanceResults, result: Result) -> None:
+    def put_result(self, results: InstanceResults, result: BackupResult) -> None:
         """Store an instance's `results`, with `result` as its only result for that run.
 
         Only the results of the latest runs are kept, and any result that is still running.
         """
         others = (other for other in results.results if other.run != result.run)
         oldest_first = sorted((*others, result), key=lambda other: other.run)
-        old_but_running = [old for old in oldest_first[:-HISTORY] if old.code is ResultCode.RUNNING]
-        kept = (*old_but_running, *oldest_first[-HISTORY:])
+        old_but_running = [
+            old for old in oldest_first[:-KEPT_BACKUP_RUNS] if old.code is ResultCode.RUNNING
+        ]
+        kept = (*old_but_running, *oldest_first[-KEPT_BACKUP_RUNS:])
         self.ledger.put_results(replace(results, results=kept))
 
-    def put_run(self, run: Run) -> None:
+    def put_run(self, run: BackupRun) -> None:
         """Store a new or changed run. Only the latest runs are kept, and any that has not ended."""
         others = (other for other in self.log.runs if other.number != run.number)
         oldest_first = sorted((*others, run), key=lambda other: other.number)
-        old_but_open = [old for old in oldest_first[:-HISTORY] if not old.ended]
-        self.ledger.put_runs(replace(self.log, runs=(*old_but_open, *oldest_first[-HISTORY:])))
+        old_but_open = [old for old in oldest_first[:-KEPT_BACKUP_RUNS] if not old.ended]
+        self.ledger.put_runs(
+            replace(self.log, runs=(*old_but_open, *oldest_first[-KEPT_BACKUP_RUNS:]))
+        )
 
     def memory_mb(self, name: str) -> float:
         """Return the memory that the instance's tasks share, as the instance was launched."""
         pod = self.ledger.pods.get(name)
-        spec = self.ledger.spec_of(pod) if pod is not None and pod.tasks else self.pod
+        spec = self.ledger.spec_of(pod) if pod is not None and pod.tasks else self.pod_spec
         return sum(resource_set.memory_mb for resource_set in spec.reserved_sets)
 
     def lacks_memory(self, name: str) -> bool:
         """Return whether a try ran out of memory, and the instance still has the same memory."""
-        killed_at_mb = self.known(name).killed_at_mb
+        killed_at_mb = self.results_of(name).killed_at_mb
         return bool(killed_at_mb) and killed_at_mb == self.memory_mb(name)
 
     def why_forbidden(self, name: str) -> str | None:
         """Return why the site's policy forbids the instance's backup or test restore."""
-        if self.verifies:
+        if self.is_test_restore:
             breach = forbidden_restore(self.ledger, name)
         else:
-            breach = forbidden_backup(self.ledger, name, self.task)
+            breach = forbidden_backup(self.ledger, name, self.task_name)
         return str(breach) if breach else None
 
     def why_all_forbidden(self) -> str | None:
         """Return the first instance's reason if the site's policy forbids every instance's turn."""
         if not self.ledger.guardrails.applies:
             return None
-        names = self.names()
+        names = self.instance_names()
         if names and all(self.why_forbidden(name) for name in names):
             return self.why_forbidden(names[0])
         return None
 
-    def why_erases(self, names: Sequence[str]) -> str | None:
+    def why_stop_loses_files(self, names: Sequence[str]) -> str | None:
         """Return which files outside volumes would be lost if these instances stop for a backup."""
-        if not self.stops:
+        if not self.stops_server:
             return None
         for name in names:
             pod = self.ledger.pods.get(name)
@@ -174,17 +185,17 @@ class RunBook:
         ledger = self.ledger
         pod = ledger.pods.get(name)
         # A pause matters only if it includes the backup's task.
-        is_task_paused = self.task in ledger.paused.get(name, ())
+        is_task_paused = self.task_name in ledger.paused.get(name, ())
         ignored = [] if is_task_paused else [Activity.PAUSE]
-        if conflict := obstacle(ledger, Activity.BACKUP, name, REFUSE, but=ignored):
+        if conflict := why_blocked(ledger, Activity.BACKUP, name, REFUSE, ignored=ignored):
             return conflict
         if pod is None or not pod.tasks or is_down(ledger, pod):
             return "it does not serve"
-        if all(task.name != self.task for task in ledger.spec_of(pod).tasks):
-            return f"the update that adds {self.task} has not reached it"
+        if all(task.name != self.task_name for task in ledger.spec_of(pod).tasks):
+            return f"the update that adds {self.task_name} has not reached it"
         return None
 
-    def is_asked_for(self, name: str, run: Run) -> bool:
+    def is_wanted_by_operator(self, name: str, run: BackupRun) -> bool:
         """Return whether an operator, and not only the schedule, wants the instance's try.
 
         That is also so in a scheduled run that has superseded an operator's run before the instance
@@ -192,7 +203,7 @@ class RunBook:
         """
         if not run.scheduled:
             return True
-        last_try = self.known(name).last
+        last_try = self.results_of(name).last
         for logged_run in self.log.runs:
             if last_try is not None and logged_run.number <= last_try.run:
                 continue
@@ -201,25 +212,27 @@ class RunBook:
                 return True
         return False
 
-    def obstacle(self, name: str, run: Run, now: float) -> TurnObstacle | None:
+    def turn_obstacle(self, name: str, run: BackupRun, now: float) -> TurnObstacle | None:
         """Return why the instance cannot take its turn in the run, or None if it can."""
         ledger = self.ledger
-        results = self.known(name)
+        results = self.results_of(name)
         if reason := self._why_other_backup_work_conflicts(name, results):
             return TurnObstacle(ResultCode.BUSY, reason, has_own_deadline=True)
         if reason := self.why_down(name):
             return TurnObstacle(ResultCode.DOWN, reason)
-        task = ledger.pods[name].task(self.task)
+        task = ledger.pods[name].task(self.task_name)
         if task is not None and not task.dead:
-            reason = f"its last {self.task} was killed, and has not ended"
+            reason = f"its last {self.task_name} was killed, and has not ended"
             return TurnObstacle(ResultCode.BUSY, reason)
         # Wait for other operations on the instance, such as a move. Switchovers and drills only
         # delay a server's stop, which is checked when the server is about to stop.
-        activities = (Activity.BACKUP, Activity.BACKUP_STOP) if self.stops else (Activity.BACKUP,)
+        activities = (
+            (Activity.BACKUP, Activity.BACKUP_STOP) if self.stops_server else (Activity.BACKUP,)
+        )
         for activity in activities:
-            if reason := obstacle(ledger, activity, name, WAIT, but=OF_PEERS):
+            if reason := why_blocked(ledger, activity, name, WAIT, ignored=CHECKED_BY_GATE):
                 return TurnObstacle(ResultCode.BUSY, reason)
-        if now < results.rests_until and not self.is_asked_for(name, run):
+        if now < results.rests_until and not self.is_wanted_by_operator(name, run):
             reason = (
                 f"the schedule does not stop it again for {duration(results.rests_until - now)}"
             )
@@ -233,37 +246,46 @@ class RunBook:
             return f"it is still busy with run {running_try.run}"
         for turn in ledger.turns.get(name, {}).values():
             # The backup commands of two sections would share files in the sandbox, and locks.
-            both_back_up = turn.plan == turn.task and not self.verifies
-            uses_same_task = turn.task == self.task
-            if both_back_up or uses_same_task or self.stops or self.pod.stops_for(turn.plan):
+            both_back_up = turn.plan == turn.task and not self.is_test_restore
+            uses_same_task = turn.task == self.task_name
+            if (
+                both_back_up
+                or uses_same_task
+                or self.stops_server
+                or self.pod_spec.stops_for(turn.plan)
+            ):
                 return f"it is busy with {turn.plan}"
-        if not self.verifies:
-            if ledger.observed.restores.is_to_stop(name) and removes(self.backup):
+        if not self.is_test_restore:
+            if ledger.observed.restores.would_stop(name) and removes_old_backups(self.backup):
                 return "it is about to be restored"
             return None
         # A running backup could delete the backup that is to be tested.
         for other_name in ledger.turns:
             pod = ledger.pods.get(other_name)
-            if pod is not None and may_remove(ledger, pod, self.backup.name, name):
+            if pod is not None and may_remove_backups_of(ledger, pod, self.backup.name, name):
                 return f"{pod.name} is about to apply `keep`"
         return None
 
-    def close(self, run: Run, rest: ResultCode, now: float) -> None:
+    def close_run(self, run: BackupRun, rest: ResultCode, now: float) -> None:
         """Let the run give no more turns. Running tries go on.
 
         `rest` becomes the result of the instances that still wait for their turn.
         """
-        for name in self.names(run):
-            results = self.known(name)
+        for name in self.instance_names(run):
+            results = self.results_of(name)
             result = results.of_run(run.number)
             if result is not None and result.code is ResultCode.RETRYING:
-                self.put(results, replace(result, code=ResultCode.FAILED, deadline=0.0))
+                self.put_result(results, replace(result, code=ResultCode.FAILED, deadline=0.0))
             elif result is None or result.code is ResultCode.WAITING:
                 # If the next run supersedes this one, record why the instance could not take part.
-                blocker = self.obstacle(name, run, now) if rest is ResultCode.SUPERSEDED else None
+                blocker = (
+                    self.turn_obstacle(name, run, now) if rest is ResultCode.SUPERSEDED else None
+                )
                 if blocker is not None:
-                    skipped = Result(run.number, blocker.code, ended=now, words=blocker.message)
-                    self.put(results, skipped)
+                    skipped = BackupResult(
+                        run.number, blocker.code, ended=now, message=blocker.message
+                    )
+                    self.put_result(results, skipped)
                 elif result is not None:
-                    self.put(results, replace(result, code=rest, ended=now))
+                    self.put_result(results, replace(result, code=rest, ended=now))
         self.put_run(replace(run, rest=rest))

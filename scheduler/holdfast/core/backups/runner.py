@@ -19,16 +19,16 @@ failure code, and `words` is its message.
 from collections.abc import Iterable
 from dataclasses import replace
 
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.core.backups import limits, tries
 from holdfast.core.backups.checks import BackupChecks
 from holdfast.core.backups.run_book import RunBook, TurnObstacle
 from holdfast.core.backups.suspects import suspects
-from holdfast.core.backups.tasks import end_task, task_of
-from holdfast.core.pacing import SLICE, take
+from holdfast.core.backups.tasks import request_kill, task_of
+from holdfast.core.pacing import SLICE, take_first
 from holdfast.core.plans.derive import step_name
-from holdfast.core.records.runs import Result, ResultCode, Run, RunLog
-from holdfast.core.records.turns import RunId
+from holdfast.core.records.backup_runs import BackupResult, BackupRun, BackupRunLog, ResultCode
+from holdfast.core.records.backup_turns import RunId
 from holdfast.service.instance_names import type_of
 
 RECHECK_SECONDS = 10.0
@@ -38,7 +38,7 @@ MAX_CHECKS_PER_STEP = 4 * SLICE
 """For how many queued, and how many blocked, instances one step checks whether they can start."""
 
 
-class Runner:
+class BackupRunner:
     """Gives the instances their turns in the runs of one plan, and ends the runs.
 
     Its state is rebuilt from the stored records after a takeover. Only the times at which instances
@@ -50,7 +50,7 @@ class Runner:
         """The plan's settings, runs and results."""
         self._checks = checks
         """The checks of the repository that run before a server is stopped for its backup."""
-        self._loaded_log: RunLog | None = None
+        self._loaded_log: BackupRunLog | None = None
         """The log of runs from which the state below was built."""
         self._running: dict[str, None] = {}
         """The instances that have their turn, in any run."""
@@ -67,25 +67,25 @@ class Runner:
         self._last_active_at = 0.0
         """The last time at which some try was at work, and did not just wait for its launch."""
 
-    def observe(self, changed_names: Iterable[str], now: float) -> None:
+    def update_tries(self, changed_names: Iterable[str], now: float) -> None:
         """Update the running tries. `changed_names` are the instances whose record has changed."""
         book = self.book
         self._reload_if_changed()
         for name in changed_names:
-            if type_of(name) == book.pod.type:
+            if type_of(name) == book.pod_spec.type:
                 self._on_instance_changed(name, now)
         if not self._running:
             return
-        running_tries = {name: book.known(name).running for name in self._running}
+        running_tries = {name: book.results_of(name).running for name in self._running}
         if any(result is not None and result.began for result in running_tries.values()):
             self._last_active_at = now
         for name, result in running_tries.items():
             reason = book.why_forbidden(name) if result is not None else None
             if reason:
-                tries.cancel(book, name, ResultCode.CANCELLED, reason, now)
+                tries.cancel_try(book, name, ResultCode.CANCELLED, reason, now)
             else:
-                tries.follow(book, self._checks, name, self._last_active_at, now)
-            if result is not None and book.known(name).running is None:
+                tries.advance_try(book, self._checks, name, self._last_active_at, now)
+            if result is not None and book.results_of(name).running is None:
                 del self._running[name]
                 self._on_try_ended(name, result.run, now)
 
@@ -100,7 +100,7 @@ class Runner:
             self._queue_due_retries(now)
             self._recheck_blocked(latest_run, now)
             self._give_turn(latest_run, now)
-            one_backs_up_for_all = book.backup.member and not book.verifies
+            one_backs_up_for_all = book.backup.member and not book.is_test_restore
             if one_backs_up_for_all and self._queue_fallback_member(latest_run):
                 self._give_turn(latest_run, now)
         unfinished_numbers = self._runs_with_running_tries()
@@ -110,7 +110,7 @@ class Runner:
             if not run.ended and run.number not in unfinished_numbers:
                 self._end_run(run, now)
 
-    def lets_next_start(self, now: float) -> bool:
+    def allows_next_run(self, now: float) -> bool:
         """Return whether the schedule may start a new run.
 
         Unless the plan is paused, each instance that is able to must first have had its turn.
@@ -122,7 +122,7 @@ class Runner:
 
     def _runs_with_running_tries(self) -> set[int]:
         """Return the numbers of the runs in which an instance has its turn."""
-        running_tries = (self.book.known(name).running for name in self._running)
+        running_tries = (self.book.results_of(name).running for name in self._running)
         return {result.run for result in running_tries if result is not None}
 
     def _reload_if_changed(self) -> None:
@@ -140,7 +140,7 @@ class Runner:
         self._blocked_since = {}
         self._retry_at = {}
 
-        all_results = book.recorded()
+        all_results = book.all_results()
         for results in all_results:
             if results.running is not None:
                 self._running[results.instance] = None
@@ -149,13 +149,13 @@ class Runner:
             return
         result_by_name = {results.instance: results.of_run(run.number) for results in all_results}
         default_result = run.result(None)
-        for name in book.names(run):
+        for name in book.instance_names(run):
             self._queue_if_unfinished(name, result_by_name.get(name) or default_result)
             if name in previously_blocked and name in self._queue:
                 del self._queue[name]
                 self._blocked_since[name] = previously_blocked[name]
 
-    def _queue_if_unfinished(self, name: str, result: Result) -> None:
+    def _queue_if_unfinished(self, name: str, result: BackupResult) -> None:
         """Queue the instance now or after its retry pause, if its result asks for a turn."""
         if result.code is ResultCode.WAITING:
             self._queue[name] = None
@@ -164,7 +164,7 @@ class Runner:
 
     def _on_instance_changed(self, name: str, now: float) -> None:
         book = self.book
-        tries.blame_for_memory(book, name)
+        tries.blame_try_for_memory_kill(book, name)
         if name in self._retry_at and book.lacks_memory(name):
             # The previous call has made the failure final. Reload, so that the retry is dropped.
             self._loaded_log = None
@@ -179,11 +179,11 @@ class Runner:
 
     def _kill_task_without_turn(self, name: str, now: float) -> None:
         book = self.book
-        task = task_of(book.ledger, name, book.task)
-        if task is None or task.dead or task.stopping is not None:
+        task = task_of(book.ledger, name, book.task_name)
+        if task is None or task.dead or task.stop_cause is not None:
             return
         if RunId.of(task).plan == book.plan and name not in self._running:
-            end_task(book.ledger, name, book.task, "no run on record has started it", now)
+            request_kill(book.ledger, name, book.task_name, "no run on record has started it", now)
 
     def _on_try_ended(self, name: str, run_number: int, now: float) -> None:
         """Close the run if the try has settled it for all instances, or else plan a retry."""
@@ -191,13 +191,13 @@ class Runner:
         run = book.log.run(run_number)
         if run is None:
             return
-        result = run.result(book.known(name))
+        result = run.result(book.results_of(name))
         # With `member`, one success is enough. So is one test restore that shows a bad backup,
         # because the other instances would test the same backup.
-        shows_bad_backup = book.verifies and result.trouble in limits.OF_THE_BACKUP
+        shows_bad_backup = book.is_test_restore and result.failure_code in limits.BAD_BACKUP_CODES
         settles_run = book.backup.member and (result.code.is_good or shows_bad_backup)
         if settles_run and run.rest is None:
-            book.close(run, ResultCode.LEFT, now)
+            book.close_run(run, ResultCode.LEFT, now)
         elif run is book.log.latest:
             self._queue_if_unfinished(name, result)
 
@@ -207,51 +207,51 @@ class Runner:
             del self._retry_at[name]
             self._queue[name] = None
 
-    def _recheck_blocked(self, run: Run, now: float) -> None:
+    def _recheck_blocked(self, run: BackupRun, now: float) -> None:
         """Queue the blocked instances whose obstacle has ended. Skip those blocked for too long."""
         if now - self._all_rechecked_at >= RECHECK_SECONDS:
             self._all_rechecked_at = now
             self._to_recheck.update(dict.fromkeys(self._blocked_since))
-        for name in take(self._to_recheck, MAX_CHECKS_PER_STEP):
+        for name in take_first(self._to_recheck, MAX_CHECKS_PER_STEP):
             blocked_since = self._blocked_since.get(name)
             if blocked_since is None:
                 continue
-            obstacle = self.book.obstacle(name, run, now)
+            obstacle = self.book.turn_obstacle(name, run, now)
             if obstacle is None:
                 del self._blocked_since[name]
                 self._queue[name] = None
             elif obstacle.has_own_deadline:
                 self._blocked_since[name] = now  # this wait does not count against the time limit
-            elif now - blocked_since >= limits.wait_for_instance(run):
+            elif now - blocked_since >= limits.max_wait_for_instance(run):
                 del self._blocked_since[name]
                 self._skip(name, run, obstacle, now)
 
-    def _skip(self, name: str, run: Run, obstacle: TurnObstacle, now: float) -> None:
+    def _skip(self, name: str, run: BackupRun, obstacle: TurnObstacle, now: float) -> None:
         """Store the result of an instance for which the run stops waiting."""
-        results = self.book.known(name)
+        results = self.book.results_of(name)
         previous = run.result(results)
-        if previous.trouble:  # the instance waited for a retry, so its failure becomes final
+        if previous.failure_code:  # the instance waited for a retry, so its failure becomes final
             result = replace(previous, code=ResultCode.FAILED, deadline=0.0)
         else:
-            result = Result(run.number, obstacle.code, ended=now, words=obstacle.message)
-        self.book.put(results, result)
+            result = BackupResult(run.number, obstacle.code, ended=now, message=obstacle.message)
+        self.book.put_result(results, result)
 
-    def _is_turn_taken(self, run: Run, now: float) -> bool:
+    def _is_turn_taken(self, run: BackupRun, now: float) -> bool:
         """Return whether the queued instances must wait for an instance that has its turn."""
         book = self.book
         for name in self._running:
-            results = book.known(name)
+            results = book.results_of(name)
             result = results.running
             if result is None or result.run != run.number:
                 continue
-            task = task_of(book.ledger, name, book.task)
+            task = task_of(book.ledger, name, book.task_name)
             if task and task.uncertain:
                 continue  # its agent is unreachable
-            if now < limits.turn_passes(book.backup, book.verifies, results, result.at):
+            if now < limits.turn_passes_at(book.backup, book.is_test_restore, results, result.at):
                 return True
         return False
 
-    def _give_turn(self, run: Run, now: float) -> None:
+    def _give_turn(self, run: BackupRun, now: float) -> None:
         """Give the turn to the first queued instance that can take it."""
         book = self.book
         if not self._queue or self._is_turn_taken(run, now):
@@ -259,26 +259,26 @@ class Runner:
         for name in self._with_suspects_last(self._queue)[:MAX_CHECKS_PER_STEP]:
             del self._queue[name]
             if reason := book.why_forbidden(name):
-                result = Result(run.number, ResultCode.CANCELLED, ended=now, words=reason)
-                book.put(book.known(name), result)
-            elif book.lacks_memory(name) and not book.is_asked_for(name, run):
-                result = Result(
+                result = BackupResult(run.number, ResultCode.CANCELLED, ended=now, message=reason)
+                book.put_result(book.results_of(name), result)
+            elif book.lacks_memory(name) and not book.is_wanted_by_operator(name, run):
+                result = BackupResult(
                     run.number,
                     ResultCode.FAILED,
                     ended=now,
-                    trouble=int(Trouble.OUT_OF_MEMORY),
-                    words="it is not tried again with the memory that it ran out of",
+                    failure_code=int(FailureCode.OUT_OF_MEMORY),
+                    message="it is not tried again with the memory that it ran out of",
                 )
-                book.put(book.known(name), result)
-            elif book.obstacle(name, run, now) is not None:
+                book.put_result(book.results_of(name), result)
+            elif book.turn_obstacle(name, run, now) is not None:
                 self._blocked_since[name] = now
             else:
                 self._checks.forget(name, of_restores=False)  # each try gets a fresh check
-                tries.begin(book, name, run, now)
+                tries.begin_try(book, name, run, now)
                 self._running[name] = None
                 return
 
-    def _queue_fallback_member(self, run: Run) -> bool:
+    def _queue_fallback_member(self, run: BackupRun) -> bool:
         """Queue an instance that has left the backup to another, if no other instance makes it.
 
         Its next try skips the `member` command (`anyone`). Return whether an instance was queued.
@@ -286,10 +286,12 @@ class Runner:
         book = self.book
         if self._queue or run.number in self._runs_with_running_tries():
             return False
-        for name in self._with_suspects_last(book.names(run)):
-            result = run.result(book.known(name))
+        for name in self._with_suspects_last(book.instance_names(run)):
+            result = run.result(book.results_of(name))
             if result.code is ResultCode.LEFT and not result.anyone:
-                book.put(book.known(name), replace(result, code=ResultCode.WAITING, anyone=True))
+                book.put_result(
+                    book.results_of(name), replace(result, code=ResultCode.WAITING, anyone=True)
+                )
                 self._queue[name] = None
                 return True
         return False
@@ -301,10 +303,13 @@ class Runner:
             return list(names)
         return sorted(names, key=lambda name: name in suspected)
 
-    def _end_run(self, run: Run, now: float) -> None:
+    def _end_run(self, run: BackupRun, now: float) -> None:
         book = self.book
         book.put_run(replace(run, ended=now))
-        if run.number == book.orders.run and run.rest is not ResultCode.CANCELLED:
+        if run.number == book.overrides.run and run.rest is not ResultCode.CANCELLED:
             # Mark the steps as done, or release 0.3.0 would repeat the run after a downgrade.
-            steps = ((book.pod.type, step_name(name, (book.task,))) for name in book.names())
-            book.ledger.put_orders(replace(book.orders, done=frozenset(steps)))
+            steps = (
+                (book.pod_spec.type, step_name(name, (book.task_name,)))
+                for name in book.instance_names()
+            )
+            book.ledger.put_plan_overrides(replace(book.overrides, done=frozenset(steps)))

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime
 
 from holdfast.core.errors import CannotRestore
-from holdfast.core.records.catalog import Backup, Found
+from holdfast.core.records.catalog import Backup, BackupListing
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import BackupSpec
 
@@ -20,7 +20,7 @@ MAX_CLOCK_ERROR_SECONDS = 14 * 3600.0
 """By how much the clock of an agent may be wrong. This is the largest offset of a time zone."""
 
 
-def began(backup: Backup) -> str:
+def format_start_time(backup: Backup) -> str:
     """Return when the backup began, in ISO 8601."""
     return datetime.fromtimestamp(backup.at, UTC).isoformat(timespec="seconds")
 
@@ -39,7 +39,7 @@ def is_for_all_instances(spec: BackupSpec, backup: Backup) -> bool:
     return backup.manifest.for_all if backup.manifest else bool(spec.member)
 
 
-def saved_count(named: Backup, listing: Found) -> int:
+def instance_count_at(named: Backup, listing: BackupListing) -> int:
     """Return how many instances the pod type had when the `named` backup was made.
 
     Without a manifest the number is derived from the listing of all backups. An instance existed if
@@ -56,7 +56,9 @@ def saved_count(named: Backup, listing: Found) -> int:
     return max(indexes) + 1
 
 
-def backups_of_run(named: Backup, instances: Iterable[str], listing: Found) -> dict[str, Backup]:
+def backups_of_run(
+    named: Backup, instances: Iterable[str], listing: BackupListing
+) -> dict[str, Backup]:
     """Return the backup with which each instance goes back to the time of the `named` backup.
 
     Raise CannotRestore if an instance has none.
@@ -65,7 +67,7 @@ def backups_of_run(named: Backup, instances: Iterable[str], listing: Found) -> d
 
 
 def _split_by_time(
-    instance: str, named: Backup, listing: Found
+    instance: str, named: Backup, listing: BackupListing
 ) -> tuple[Sequence[Backup], Sequence[Backup]]:
     """Return the instance's backups that began until the `named` backup, and its later backups.
 
@@ -94,7 +96,7 @@ def _neighbours_of_same_run(
     return [backup for backup in (*earlier[-1:], *later[:1]) if backup.run == named.run]
 
 
-def _backup_for(instance: str, named: Backup, listing: Found) -> Backup:
+def _backup_for(instance: str, named: Backup, listing: BackupListing) -> Backup:
     """Return the instance's backup of the named backup's run, or else its last good earlier backup.
 
     A later backup is never chosen, because it may have the damage that the restore is to undo.
@@ -104,7 +106,7 @@ def _backup_for(instance: str, named: Backup, listing: Found) -> Backup:
     earlier, later = _split_by_time(instance, named, listing)
     if of_same_run := _neighbours_of_same_run(named, earlier, later):
         return min(of_same_run, key=lambda backup: abs(backup.at - named.at))
-    for gap in listing.unread:
+    for gap in listing.gaps:
         # A gap without an instance may hide the backups of any instance.
         if gap.repository == named.repository and gap.instance in ("", instance):
             raise CannotRestore(
@@ -135,7 +137,9 @@ def _no_backup_message(instance: str, named: Backup, later: Sequence[Backup]) ->
         )
     advice = "Choose another backup from `holdfast backup list`"
     if later:
-        advice = f"Choose a later backup: its first is {later[0].id} of {began(later[0])}"
+        advice = (
+            f"Choose a later backup: its first is {later[0].id} of {format_start_time(later[0])}"
+        )
     return (
         f"{instance} has no backup of the same run as {named.id}, and no earlier one that fits. It"
         f" would begin with EMPTY volumes. {advice}"

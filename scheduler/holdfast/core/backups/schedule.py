@@ -12,25 +12,32 @@ backups and of the last test restores. The *findings* are the problems that oper
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from holdfast.core.backups.adoption import prepare
 from holdfast.core.backups.checks import BackupChecks
-from holdfast.core.backups.existing import note_seen
-from holdfast.core.backups.faults import backup_faults, without_repository
-from holdfast.core.backups.limits import OF_THE_BACKUP
-from holdfast.core.backups.notes import failures, remarks
-from holdfast.core.backups.renewed import note_renewed
-from holdfast.core.backups.restore_results import note_results
+from holdfast.core.backups.data_departures import record_data_departures
+from holdfast.core.backups.existing import store_search_results
+from holdfast.core.backups.limits import BAD_BACKUP_CODES
+from holdfast.core.backups.restore_results import update_restore_results
 from holdfast.core.backups.run_book import RunBook
-from holdfast.core.backups.run_orders import BY_SCHEDULE
-from holdfast.core.backups.runner import Runner
+from holdfast.core.backups.run_commands import BY_SCHEDULE
+from holdfast.core.backups.run_findings import failure_findings, warning_findings
+from holdfast.core.backups.runner import BackupRunner
+from holdfast.core.backups.startup import prepare_run_books
+from holdfast.core.backups.unreliable import backups_without_repository, find_unreliable_backups
 from holdfast.core.effects import Effect, Reply
-from holdfast.core.orders import Command, StartPlan
-from holdfast.core.pacing import SLICE, take
-from holdfast.core.records.backups import BackupOf, BackupRecord, Finding, FindingKind, Seen, Trial
-from holdfast.core.records.backups_in_use import suspended
+from holdfast.core.operator_commands import Command, StartPlan
+from holdfast.core.pacing import SLICE, take_first
+from holdfast.core.records.backup_runs import BackupResult, BackupRunLog, ResultCode
+from holdfast.core.records.backups import (
+    BackupFinding,
+    BackupFindingKind,
+    BackupRecord,
+    BackupSearchResult,
+    BackupSubject,
+    RestoreTestResult,
+)
+from holdfast.core.records.backups_in_use import suspended_removal_findings
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.runs import Result, ResultCode, RunLog
 from holdfast.service.schedule import next_time
 
 RETRY_START_SECONDS = 60.0
@@ -73,13 +80,13 @@ class BackupSchedule:
         """The services that may use each repository (None: all). None turns that check off."""
         self._changes = ledger.changes.follow() if ledger.service.backups else {}
         """The names of the instances that have changed. The ledger adds to this ordered set."""
-        self._runners: list[Runner] | None = None
+        self._runners: list[BackupRunner] | None = None
         """One runner for each plan. None until the first call of `update_tries`."""
         self._retry_start_at: dict[str, float] = {}
         """For each plan whose start was refused: when the schedule tries again."""
         self._pending_log_lines: list[Effect] = []
         """Log lines about finished restores, which the next `step` yields."""
-        self._summarized_logs: list[RunLog] = []
+        self._summarized_logs: list[BackupRunLog] = []
         """The logs of runs at the time of the last summary."""
         self._summarized_results = ledger.results
         """The instances' results at the time of the last summary."""
@@ -87,24 +94,28 @@ class BackupSchedule:
         """When the last summary was made. Minus infinity makes the next one due at once."""
         self._stored_at = float("-inf")
         """When a summary was last stored."""
-        self.findings: tuple[Finding, ...] = ()
+        self.findings: tuple[BackupFinding, ...] = ()
         """The failed tries, the unreliable backups and the warnings, as of the last summary."""
 
-    def observe(self, now: float, whole: bool = True) -> None:
+    def update_tries(self, now: float, all_changes: bool = True) -> None:
         """Update the running tries from the instances' records.
 
         Without `all_changes`, process only a limited number of the changed instances.
         """
         if self._runners is None:
-            self._runners = [Runner(book, self._checks) for book in prepare(self._ledger, now)]
+            self._runners = [
+                BackupRunner(book, self._checks) for book in prepare_run_books(self._ledger, now)
+            ]
         if not self._runners:
             return
-        changed_names = take(self._changes, len(self._changes) if whole else MAX_CHANGES_PER_STEP)
+        changed_names = take_first(
+            self._changes, len(self._changes) if all_changes else MAX_CHANGES_PER_STEP
+        )
         if changed_names:
-            note_renewed(self._ledger, now)
-            self._pending_log_lines += note_results(self._ledger, changed_names)
+            record_data_departures(self._ledger, now)
+            self._pending_log_lines += update_restore_results(self._ledger, changed_names)
         for runner in self._runners:
-            runner.observe(changed_names, now)
+            runner.update_tries(changed_names, now)
 
     def step(self, connected: bool, now: float) -> Iterator[Effect]:
         """Advance the runs, start the due ones, and renew the summary. Yield the effects.
@@ -113,13 +124,13 @@ class BackupSchedule:
         """
         if not self._runners:
             return
-        self.observe(now)
+        self.update_tries(now)
         if self._pending_log_lines:
             yield from self._pending_log_lines
             self._pending_log_lines = []
             self._summarized_at = float("-inf")
         # Before the first deployment is complete, there is nothing to back up.
-        is_deployed = self._ledger.deployed is not None
+        is_deployed = self._ledger.deployed_config_id is not None
         if connected:
             # The plan with the oldest run comes first, so that no plan keeps another from running.
             for runner in sorted(self._runners, key=_start_of_latest_run):
@@ -128,27 +139,27 @@ class BackupSchedule:
                     yield from self._start_run(runner.book, now)
                     runner.step(now)
         if is_deployed:
-            self.sum_up(now)
+            self.summarize(now)
 
-    def take(self, searches: Mapping[BackupOf, Seen]) -> None:
+    def on_backups_searched(self, searches: Mapping[BackupSubject, BackupSearchResult]) -> None:
         """Store which of the recorded backups a check of the repositories has really found."""
-        note_seen(self._ledger, searches)
+        store_search_results(self._ledger, searches)
         self._summarized_at = float("-inf")
 
-    def impossible(self) -> dict[BackupOf, str]:
+    def impossible_backups(self) -> dict[BackupSubject, str]:
         """Return a message for each backup whose repository the service cannot use."""
         if self._repositories is None:
             return {}
-        return without_repository(self._ledger.service, self._repositories)
+        return backups_without_repository(self._ledger.service, self._repositories)
 
-    def _should_start(self, runner: Runner, now: float) -> bool:
+    def _should_start(self, runner: BackupRunner, now: float) -> bool:
         if not self._is_due(runner.book, now):
             return False
-        return runner.lets_next_start(now) and not runner.book.why_all_forbidden()
+        return runner.allows_next_run(now) and not runner.book.why_all_forbidden()
 
     def _is_due(self, book: RunBook, now: float) -> bool:
         log = book.log
-        record = self._ledger.backups.get(book.task)
+        record = self._ledger.backups.get(book.task_name)
         if not book.is_scheduled or log.suspended or record is None:
             return False
         if now < self._retry_start_at.get(book.plan, 0.0):
@@ -157,8 +168,11 @@ class BackupSchedule:
         if not log.runs and log.due_from:
             # The first run counts from when there was something to back up. 0 means "at once".
             counted_from = max(log.due_from, record.since)
-        if book.verifies:
-            return bool(record.existing) and counted_from + book.backup.verify_every <= now
+        if book.is_test_restore:
+            return (
+                bool(record.last_existing_by_instance)
+                and counted_from + book.backup.verify_every <= now
+            )
         return next_time(book.backup.schedule, counted_from) <= now
 
     def _start_run(self, book: RunBook, now: float) -> Iterator[Effect]:
@@ -170,13 +184,13 @@ class BackupSchedule:
             self._retry_start_at[book.plan] = now + RETRY_START_SECONDS
         yield from (effect for effect in effects if not isinstance(effect, Reply))
 
-    def sum_up(self, now: float) -> None:
+    def summarize(self, now: float) -> None:
         """Renew the backups' records and the findings, after an urgent change or an interval."""
         ledger = self._ledger
         books = [runner.book for runner in self._runners or ()]
         if not books:
             return
-        has_many_instances = any(book.pod.count > MANY_INSTANCES for book in books)
+        has_many_instances = any(book.pod_spec.count > MANY_INSTANCES for book in books)
         logs = [book.log for book in books]
         has_new_results = ledger.results is not self._summarized_results
         is_urgent = logs != self._summarized_logs or (has_new_results and not has_many_instances)
@@ -186,12 +200,14 @@ class BackupSchedule:
         self._summarized_results = ledger.results
         self._summarized_at = now
 
-        note_renewed(ledger, now)  # the policy may just have got the rule `max-backup-age`
+        record_data_departures(
+            ledger, now
+        )  # the policy may just have got the rule `max-backup-age`
         records = dict(ledger.backups)
         for book in books:
-            record = records.get(book.task) or BackupRecord(book.task, now)
-            add_results = _with_last_tests if book.verifies else _with_last_backups
-            records[book.task] = add_results(record, book)
+            record = records.get(book.task_name) or BackupRecord(book.task_name, now)
+            add_results = _with_last_tests if book.is_test_restore else _with_last_backups
+            records[book.task_name] = add_results(record, book)
         if is_urgent or now - self._stored_at >= STORE_SECONDS:
             self._stored_at = now
             for record in records.values():
@@ -201,30 +217,32 @@ class BackupSchedule:
 
     def _collect_findings(
         self, books: Sequence[RunBook], records: Mapping[str, BackupRecord], now: float
-    ) -> list[Finding]:
-        findings: list[Finding] = []
+    ) -> list[BackupFinding]:
+        findings: list[BackupFinding] = []
         for book in books:
-            findings += failures(book, now)
-        findings += backup_faults(self._ledger.service, records, now)
-        for subject, message in self.impossible().items():
-            findings.append(Finding(FindingKind.NO_REPOSITORY, subject, now, message))
+            findings += failure_findings(book, now)
+        findings += find_unreliable_backups(self._ledger.service, records, now)
+        for subject, message in self.impossible_backups().items():
+            findings.append(BackupFinding(BackupFindingKind.NO_REPOSITORY, subject, now, message))
         for book in books:
-            findings += remarks(book, now)
-        findings += suspended(self._ledger, now)
+            findings += warning_findings(book, now)
+        findings += suspended_removal_findings(self._ledger, now)
         return findings
 
-    def _set_findings(self, findings: Sequence[Finding], now: float) -> None:
+    def _set_findings(self, findings: Sequence[BackupFinding], now: float) -> None:
         """Keep one finding for each text. A finding that continues keeps its earlier start."""
-        previous_since = {(finding.kind, finding.of): finding.since for finding in self.findings}
+        previous_since = {
+            (finding.kind, finding.subject): finding.since for finding in self.findings
+        }
         finding_by_text = {finding.text: finding for finding in findings}
         renewed = []
         for finding in finding_by_text.values():
-            since = min(finding.since, previous_since.get((finding.kind, finding.of), now))
+            since = min(finding.since, previous_since.get((finding.kind, finding.subject), now))
             renewed.append(finding._replace(since=since))
         self.findings = tuple(renewed)
 
 
-def _start_of_latest_run(runner: Runner) -> float:
+def _start_of_latest_run(runner: BackupRunner) -> float:
     latest_run = runner.book.log.latest
     return latest_run.began if latest_run is not None else 0.0
 
@@ -233,7 +251,7 @@ def _with_last_backups(record: BackupRecord, book: RunBook) -> BackupRecord:
     """Return the record with the time at which each instance's last good backup began."""
     made_at = dict(record.made)
     newest_remaining = dict(record.left)  # only of instances whose last backup is lost
-    for results in book.recorded():
+    for results in book.all_results():
         name = results.instance
         if results.good is not None and results.good.began > made_at.get(name, 0.0):
             made_at[name] = results.good.began
@@ -247,7 +265,7 @@ def _with_last_tests(record: BackupRecord, book: RunBook) -> BackupRecord:
     A test that failed for another reason, such as an unreachable repository, changes nothing.
     """
     tests = dict(record.trials)
-    for results in book.recorded():
+    for results in book.all_results():
         name = results.instance
         last_try = results.last
         if last_try is None or (name in tests and last_try.began < tests[name].at):
@@ -255,16 +273,18 @@ def _with_last_tests(record: BackupRecord, book: RunBook) -> BackupRecord:
         earlier_fault = _latest_test_fault(book, tests, name)
         if last_try.code is ResultCode.VERIFIED:
             if _clears_fault(book, name, last_try, earlier_fault):
-                tests[name] = Trial(last_try.began)
-        elif last_try.trouble in OF_THE_BACKUP:  # the try's failure code
+                tests[name] = RestoreTestResult(last_try.began)
+        elif last_try.failure_code in BAD_BACKUP_CODES:  # the try's failure code
             # The fault's subject is the backup that an operator chose for the first failed test.
             backup_id = earlier_fault.subject if earlier_fault else last_try.backup_id
-            fault = Cause(CauseCode.TRIAL_FAILED, last_try.words, backup_id)
-            tests[name] = Trial(last_try.began, fault)
+            fault = Cause(CauseCode.TRIAL_FAILED, last_try.message, backup_id)
+            tests[name] = RestoreTestResult(last_try.began, fault)
     return replace(record, trials=tests)
 
 
-def _latest_test_fault(book: RunBook, tests: Mapping[str, Trial], name: str) -> Cause | None:
+def _latest_test_fault(
+    book: RunBook, tests: Mapping[str, RestoreTestResult], name: str
+) -> Cause | None:
     """Return why the latest recorded test of the instance's data failed, or None if it did not."""
     if book.backup.member:  # one instance backs up for all, so all tests are of the same data
         latest_test = max(tests.values(), key=lambda test: test.at, default=None)
@@ -273,7 +293,7 @@ def _latest_test_fault(book: RunBook, tests: Mapping[str, Trial], name: str) -> 
     return latest_test.fault if latest_test is not None else None
 
 
-def _clears_fault(book: RunBook, name: str, passed_test: Result, fault: Cause | None) -> bool:
+def _clears_fault(book: RunBook, name: str, passed_test: BackupResult, fault: Cause | None) -> bool:
     """Return whether a test restore that has passed makes up for the earlier failed test.
 
     It does if it tested the backup that had failed, or the newest backup. The test of an older
@@ -282,8 +302,8 @@ def _clears_fault(book: RunBook, name: str, passed_test: Result, fault: Cause | 
     if fault is None or passed_test.backup_id in ("", fault.subject):
         return True
     last_backups = []
-    for maker in book.names() if book.backup.member else [name]:
-        results = book.ledger.results.get((book.task, maker))
+    for maker in book.instance_names() if book.backup.member else [name]:
+        results = book.ledger.results.get((book.task_name, maker))
         if results is not None and results.good is not None:
             last_backups.append(results.good)
     newest = max(last_backups, key=lambda result: result.run, default=None)

@@ -5,9 +5,9 @@ its backup then fails a test restore, that instance's own copy may be damaged. I
 be just as bad. So the runner asks such a *suspect* last.
 """
 
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.core.backups.run_book import RunBook
-from holdfast.core.records.runs import InstanceResults, Result, ResultCode
+from holdfast.core.records.backup_runs import BackupResult, InstanceResults, ResultCode
 from holdfast.service.model import trial_plan
 
 
@@ -17,7 +17,7 @@ def suspects(book: RunBook) -> set[str]:
     Only a failure of the commands `restore` or `verify` counts. Damage in the repository says
     nothing about the instance. `book` has the records of the backup's plan.
     """
-    if book.verifies or not book.backup.member:
+    if book.is_test_restore or not book.backup.member:
         return set()
     backups = _made_backups(book)
     suspected: set[str] = set()
@@ -26,43 +26,45 @@ def suspects(book: RunBook) -> set[str]:
         if not candidates:
             continue
         maker, tested_backup = max(candidates, key=lambda candidate: candidate[1].began)
-        if tested_backup != book.known(maker).good:
+        if tested_backup != book.results_of(maker).good:
             continue  # the instance has made another backup since
         if test.code is ResultCode.VERIFIED:
             suspected.discard(maker)
-        elif test.trouble == Trouble.COMMAND_FAILED:  # `trouble` is the stored failure code
+        elif (
+            test.failure_code == FailureCode.COMMAND_FAILED
+        ):  # `trouble` is the stored failure code
             suspected.add(maker)
     return suspected
 
 
-def _made_backups(book: RunBook) -> list[tuple[str, Result]]:
+def _made_backups(book: RunBook) -> list[tuple[str, BackupResult]]:
     """Return the instance and the result of each recorded try that has made a backup."""
     backups = []
-    for name in book.names():
-        for result in _stored_results(book.known(name)):
+    for name in book.instance_names():
+        for result in _stored_results(book.results_of(name)):
             if result.code is ResultCode.MADE:
                 backups.append((name, result))
     return backups
 
 
-def _test_restores_oldest_first(book: RunBook) -> list[Result]:
+def _test_restores_oldest_first(book: RunBook) -> list[BackupResult]:
     """Return the recorded results of the test restores of all instances."""
     test_plan = trial_plan(book.backup.name)
-    tests: list[Result] = []
-    for name in book.names():
+    tests: list[BackupResult] = []
+    for name in book.instance_names():
         results = book.ledger.results.get((test_plan, name))
         if results is not None:
             tests += _stored_results(results)
     return sorted(tests, key=lambda test: test.began)
 
 
-def _stored_results(results: InstanceResults) -> list[Result]:
+def _stored_results(results: InstanceResults) -> list[BackupResult]:
     """Return an instance's recent results, its last one and its last success. They may repeat."""
     candidates = (*results.results, results.last, results.good)
     return [result for result in candidates if result is not None]
 
 
-def _could_test(test: Result, backup: Result) -> bool:
+def _could_test(test: BackupResult, backup: BackupResult) -> bool:
     """Return whether the test restore may have read the backup.
 
     A test restore without an id takes the newest backup that is complete when the test begins.

@@ -21,17 +21,19 @@ def task_of(ledger: Ledger, name: str, task_name: str) -> Task | None:
     return pod.task(task_name) if pod is not None else None
 
 
-def forgive(ledger: Ledger, name: str, task_name: str) -> None:
+def clear_backoff(ledger: Ledger, name: str, task_name: str) -> None:
     """Clear the failure count and the backoff of an ended task, so that it can start at once.
 
     The code that asks for the task's launches has its own rules for retries.
     """
     task = task_of(ledger, name, task_name)
-    if task is not None and task.dead and (task.failures or task.not_before):
-        ledger.put_pod(ledger.pods[name].with_task(replace(task, failures=0, not_before=0.0)))
+    if task is not None and task.dead and (task.failure_count or task.backoff_ends_at):
+        ledger.put_pod(
+            ledger.pods[name].with_task(replace(task, failure_count=0, backoff_ends_at=0.0))
+        )
 
 
-def end_task(ledger: Ledger, name: str, task_name: str, reason: str, now: float) -> None:
+def request_kill(ledger: Ledger, name: str, task_name: str, reason: str, now: float) -> None:
     """Have the task killed, unless it has ended."""
     task = task_of(ledger, name, task_name)
     if task is None or task.dead:
@@ -41,10 +43,10 @@ def end_task(ledger: Ledger, name: str, task_name: str, reason: str, now: float)
     grace_seconds = next((spec.kill_grace_period for spec in specs if spec.name == task_name), 0)
     stopping_task = replace(
         task,
-        stopping=task.stopping or Cause(CauseCode.PLAN_STOPPED, reason),
+        stop_cause=task.stop_cause or Cause(CauseCode.PLAN_STOPPED, reason),
         # Clients do not use this task. If it is not ready, `shutdown-delay` does not apply.
         ready=False,
         # After this time, a stopped server no longer waits for the task's end.
-        not_before=now + grace_seconds + KILL_SECONDS,
+        backoff_ends_at=now + grace_seconds + KILL_SECONDS,
     )
     ledger.put_pod(pod.with_task(stopping_task))

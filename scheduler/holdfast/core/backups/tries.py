@@ -19,21 +19,25 @@ fails leaves the backup to another instance (result LEFT). A try with `anyone` s
 
 from dataclasses import replace
 
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.core.backups import limits
-from holdfast.core.backups.checks import BackupChecks, Verdict
+from holdfast.core.backups.checks import BackupChecks, BackupCheckStatus
 from holdfast.core.backups.run_book import RunBook
-from holdfast.core.backups.tasks import end_task, forgive, task_of
+from holdfast.core.backups.tasks import clear_backoff, request_kill, task_of
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.plans.backup_runs import run_id
-from holdfast.core.records.causes import CauseCode, reported
+from holdfast.core.plans.backup_runs import task_run_of_try
+from holdfast.core.records.backup_runs import BackupResult, BackupRun, InstanceResults, ResultCode
+from holdfast.core.records.backup_turns import BackupTurn, RunId
+from holdfast.core.records.causes import CauseCode, plain_cause
 from holdfast.core.records.failures import FailureKind
-from holdfast.core.records.runs import InstanceResults, Result, ResultCode, Run
 from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.core.records.task_records import Task
-from holdfast.core.records.turns import RunId, Turn
-from holdfast.core.tasks.backup_end import after_not_run, backup_end, owing_after
-from holdfast.core.tasks.status import lacks_words
+from holdfast.core.tasks.backup_end import (
+    backup_end,
+    backups_with_missed_after,
+    missed_after_warning,
+)
+from holdfast.core.tasks.status import lacks_exit_message
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ANY_MEMBER, TRIAL
 
@@ -43,7 +47,7 @@ BLAMED_SECONDS = 15.0
 The kernel may kill the backup first, and Mesos the server a little later.
 """
 
-WORDS_SECONDS = 15.0
+EXIT_MESSAGE_SECONDS = 15.0
 """How long a try waits for its task's exit message, if only a reconciliation reported the end.
 
 That message has the backup's id or the cause of the failure.
@@ -64,18 +68,18 @@ _INVOLUNTARY_CAUSES = (
 """The causes of a stop or a replacement that follow from a failure, and not from a request."""
 
 
-def begin(book: RunBook, name: str, run: Run, now: float) -> None:
+def begin_try(book: RunBook, name: str, run: BackupRun, now: float) -> None:
     """Give the instance its turn in the run, and store a running result."""
-    results = book.known(name)
+    results = book.results_of(name)
     previous = run.result(results)
     try_number = previous.tries + 1
-    task = task_of(book.ledger, name, book.task)
+    task = task_of(book.ledger, name, book.task_name)
     if task is not None:
         # Never reuse the number of the task's last launch, or its end would count for this try.
         last_launch = RunId.of(task)
         if last_launch.plan == book.plan and last_launch.number == run.number:
             try_number = max(try_number, last_launch.attempt + 1)
-    result = Result(
+    result = BackupResult(
         run.number,
         ResultCode.RUNNING,
         tries=try_number,
@@ -83,32 +87,34 @@ def begin(book: RunBook, name: str, run: Run, now: float) -> None:
         backup_id=run.backup_id,
         anyone=previous.anyone,
     )
-    book.put(results, result)
-    forgive(book.ledger, name, book.task)
+    book.put_result(results, result)
+    clear_backoff(book.ledger, name, book.task_name)
     set_turn(book, name, result)
 
 
-def set_turn(book: RunBook, name: str, result: Result) -> None:
+def set_turn(book: RunBook, name: str, result: BackupResult) -> None:
     """Put the try's turn into the ledger. The core launches the task once for it."""
-    overrides = book.orders
+    overrides = book.overrides
     # The overrides have the operator's parameters of the latest run only.
     parameters = dict(overrides.parameters) if overrides.run == result.run else {}
     if result.anyone:
         parameters[ANY_MEMBER] = "true"
     if result.backup_id:
         parameters[TRIAL] = result.backup_id  # the backup that a test restore reads
-    task_run = run_id(book.plan, result)
-    turn = Turn(book.task, task_run, result.deadline, parameters, seconds=book.timeout)
+    task_run = task_run_of_try(book.plan, result)
+    turn = BackupTurn(book.task_name, task_run, result.deadline, parameters, seconds=book.timeout)
     book.ledger.set_turn(name, book.plan, turn)
 
 
-def _launched_task(book: RunBook, name: str, result: Result) -> Task | None:
+def _launched_task(book: RunBook, name: str, result: BackupResult) -> Task | None:
     """Return the backup's task if its last launch was for this try; otherwise None."""
-    task = task_of(book.ledger, name, book.task)
-    return task if task is not None and task.run == run_id(book.plan, result) else None
+    task = task_of(book.ledger, name, book.task_name)
+    return (
+        task if task is not None and task.plan_run == task_run_of_try(book.plan, result) else None
+    )
 
 
-def follow(
+def advance_try(
     book: RunBook, checks: BackupChecks, name: str, last_active_at: float, now: float
 ) -> None:
     """Record the progress of the instance's running try, and end the try if it is over.
@@ -116,10 +122,10 @@ def follow(
     `last_active_at` is when any try of the plan was last at work. This try may have had to wait for
     that one, so the time until then does not count against its wait for a start.
     """
-    result = book.known(name).running
+    result = book.results_of(name).running
     assert result is not None
     task = _launched_task(book, name, result)
-    is_server_stopped = book.stops and is_stopped_for_backup(book.ledger.pods.get(name))
+    is_server_stopped = book.stops_server and is_stopped_for_backup(book.ledger.pods.get(name))
     if not result.began and (task is not None or is_server_stopped):
         result = _mark_as_begun(book, name, result, task, now)
         checks.forget(name, of_restores=False)
@@ -130,31 +136,38 @@ def follow(
 
 
 def _mark_as_begun(
-    book: RunBook, name: str, result: Result, task: Task | None, now: float
-) -> Result:
+    book: RunBook, name: str, result: BackupResult, task: Task | None, now: float
+) -> BackupResult:
     """Store and return the result with its start and its deadline."""
-    began = task.launched if task is not None else now
+    began = task.launched_at if task is not None else now
     result = replace(result, began=began, deadline=began + book.timeout)
-    if book.stops and book.backup.member and task is None:
+    if book.stops_server and book.backup.member and task is None:
         # The check before the stop has run `member`, which may need the server. So the task must
         # skip that command. A task that is launched already runs the command itself.
         result = replace(result, anyone=True)
-    book.put(book.known(name), result)
+    book.put_result(book.results_of(name), result)
     set_turn(book, name, result)
     return result
 
 
 def _advance_begun_try(
-    book: RunBook, name: str, result: Result, task: Task | None, is_server_stopped: bool, now: float
+    book: RunBook,
+    name: str,
+    result: BackupResult,
+    task: Task | None,
+    is_server_stopped: bool,
+    now: float,
 ) -> None:
     """End the try if its task has ended, has vanished or is unreachable, or if its time is up."""
-    if task is not None and lacks_words(task):
-        wait_until = min(task.since + WORDS_SECONDS, result.deadline)
+    if task is not None and lacks_exit_message(task):
+        wait_until = min(task.since + EXIT_MESSAGE_SECONDS, result.deadline)
         if now < wait_until:
             return
     if task is not None and task.dead:
         # While the server is down anyway, the core repeats a launch that Mesos has dropped.
-        may_relaunch = task.state is TaskState.DROPPED and task.failures < _MAX_DROPPED_LAUNCHES
+        may_relaunch = (
+            task.state is TaskState.DROPPED and task.failure_count < _MAX_DROPPED_LAUNCHES
+        )
         if not (is_server_stopped and may_relaunch):
             _on_task_ended(book, name, result, task, now)
         elif now >= result.deadline:
@@ -171,26 +184,30 @@ def _advance_waiting_try(
     book: RunBook,
     checks: BackupChecks,
     name: str,
-    result: Result,
+    result: BackupResult,
     last_active_at: float,
     now: float,
 ) -> None:
     """End a try that has not begun, if it cannot or should not begin any more."""
     run = book.log.run(result.run)
     assert run is not None
-    answer = checks.known(name, book.backup.name) if book.stops else None
+    answer = checks.existing_answer(name, book.backup.name) if book.stops_server else None
     down_reason = book.why_down(name)
-    if down_reason and answer is not None and answer.trouble is Trouble.UNDECIDED:
+    if down_reason and answer is not None and answer.failure_code is FailureCode.UNDECIDED:
         answer = None  # the check could not run, and is repeated when the instance serves
     cannot_begin = bool(down_reason) or book.is_paused
     run_gives_turns = run is book.log.latest and run.rest is None
 
-    if answer is not None and answer.trouble is Trouble.LEFT_TO_ANOTHER:
+    if answer is not None and answer.failure_code is FailureCode.LEFT_TO_ANOTHER:
         checks.forget(name, of_restores=False)
         _finish(book, name, replace(result, code=ResultCode.LEFT, ended=now))
-    elif answer is not None and answer.verdict is Verdict.NO and answer.trouble is not None:
+    elif (
+        answer is not None
+        and answer.status is BackupCheckStatus.NO
+        and answer.failure_code is not None
+    ):
         checks.forget(name, of_restores=False)
-        _fail(book, name, result, answer.trouble, f"it was not stopped: {answer.words}", now)
+        _fail(book, name, result, answer.failure_code, f"it was not stopped: {answer.message}", now)
     elif cannot_begin and run_gives_turns:
         # The instance goes back into the queue, and this try does not count.
         _end_turn(book, name, replace(result, code=ResultCode.WAITING, tries=result.tries - 1))
@@ -199,48 +216,48 @@ def _advance_waiting_try(
             code = ResultCode.LEFT
         else:
             code = ResultCode.DOWN if down_reason else ResultCode.CANCELLED
-        _end_turn(book, name, replace(result, code=code, ended=now, words=down_reason or ""))
-    elif now - max(result.at, last_active_at) >= limits.wait_for_start(run):
-        problem = "it was not allowed to stop" if book.stops else "its task was not launched"
-        message = f"{problem} for {duration(limits.wait_for_start(run))}"
-        _fail(book, name, result, Trouble.TIMED_OUT, message, now)
+        _end_turn(book, name, replace(result, code=code, ended=now, message=down_reason or ""))
+    elif now - max(result.at, last_active_at) >= limits.max_wait_for_start(run):
+        problem = "it was not allowed to stop" if book.stops_server else "its task was not launched"
+        message = f"{problem} for {duration(limits.max_wait_for_start(run))}"
+        _fail(book, name, result, FailureCode.TIMED_OUT, message, now)
 
 
-def _time_out(book: RunBook, name: str, result: Result, now: float) -> None:
+def _time_out(book: RunBook, name: str, result: BackupResult, now: float) -> None:
     """Kill the task of a try that has passed its deadline, and fail the try."""
     message = f"it was not complete after {duration(result.deadline - result.began)} (`timeout`)"
     if _launched_task(book, name, result) is not None:
-        end_task(book.ledger, name, book.task, message, now)
+        request_kill(book.ledger, name, book.task_name, message, now)
         # The task knows the deadline too. If `after` had ended, the task would have ended itself.
-        if book.backup.after and not book.verifies:
+        if book.backup.after and not book.is_test_restore:
             message += f". `after` has NOT ended, so {name} may still be locked or paused"
-    _fail(book, name, result, Trouble.TIMED_OUT, message, now)
+    _fail(book, name, result, FailureCode.TIMED_OUT, message, now)
 
 
-def _give_up_unreachable(book: RunBook, name: str, result: Result, now: float) -> None:
-    end_task(book.ledger, name, book.task, "its agent was unreachable", now)
+def _give_up_unreachable(book: RunBook, name: str, result: BackupResult, now: float) -> None:
+    request_kill(book.ledger, name, book.task_name, "its agent was unreachable", now)
     message = "its agent is unreachable"
-    if book.backup.after and not book.verifies:
-        message += f". {after_not_run(book.backup.name, name)}"
-    _fail(book, name, result, Trouble.OTHER, message, now)
+    if book.backup.after and not book.is_test_restore:
+        message += f". {missed_after_warning(book.backup.name, name)}"
+    _fail(book, name, result, FailureCode.OTHER, message, now)
 
 
-def cancel(book: RunBook, name: str, code: ResultCode, reason: str, now: float) -> None:
+def cancel_try(book: RunBook, name: str, code: ResultCode, reason: str, now: float) -> None:
     """End the instance's running try with `code`, and kill its task. That is no failure."""
-    result = book.known(name).running
+    result = book.results_of(name).running
     assert result is not None
     if _launched_task(book, name, result) is not None:
-        end_task(book.ledger, name, book.task, reason, now)
-    _end_turn(book, name, replace(result, code=code, ended=now, words=reason))
+        request_kill(book.ledger, name, book.task_name, reason, now)
+    _end_turn(book, name, replace(result, code=code, ended=now, message=reason))
 
 
-def _on_task_vanished(book: RunBook, name: str, result: Result, now: float) -> None:
+def _on_task_vanished(book: RunBook, name: str, result: BackupResult, now: float) -> None:
     """End a try whose task is no longer in the instance's record."""
     message = "the instance was restarted or replaced"
     if _was_replaced_on_request(book, name, since=result.began):
         _interrupt(book, name, result, message, now)
     else:
-        _fail(book, name, result, Trouble.STOPPED, message, now)
+        _fail(book, name, result, FailureCode.STOPPED, message, now)
 
 
 def _was_replaced_on_request(book: RunBook, name: str, since: float) -> bool:
@@ -257,45 +274,45 @@ def _was_replaced_on_request(book: RunBook, name: str, since: float) -> bool:
 
 def _was_stopped_on_request(task: Task) -> bool:
     """Return whether the task ended by a voluntary stop, and not by a failure."""
-    if task.stopping is None or task.stopping.code in _INVOLUNTARY_CAUSES:
+    if task.stop_cause is None or task.stop_cause.code in _INVOLUNTARY_CAUSES:
         return False
-    ended_by_failure = task.failed is not None and task.failed.at == task.since
+    ended_by_failure = task.last_failure is not None and task.last_failure.at == task.since
     return not ended_by_failure
 
 
-def _interrupt(book: RunBook, name: str, result: Result, message: str, now: float) -> None:
+def _interrupt(book: RunBook, name: str, result: BackupResult, message: str, now: float) -> None:
     """End a try that was stopped on request, for example by `pod restart`. That is no failure.
 
     The instance waits for another turn, unless its server would have to stop a second time.
     """
     run = book.log.run(result.run)
     assert run is not None
-    if result.trouble:  # the server had already run out of memory during this try
-        _fail(book, name, result, Trouble.STOPPED, message, now)
-    elif run.rest is None and not book.stops:
-        waiting = Result(result.run, ResultCode.WAITING, result.tries, anyone=result.anyone)
+    if result.failure_code:  # the server had already run out of memory during this try
+        _fail(book, name, result, FailureCode.STOPPED, message, now)
+    elif run.rest is None and not book.stops_server:
+        waiting = BackupResult(result.run, ResultCode.WAITING, result.tries, anyone=result.anyone)
         _end_turn(book, name, waiting)
     else:
         code = run.rest or ResultCode.CANCELLED
-        _end_turn(book, name, replace(result, code=code, ended=now, words=message))
+        _end_turn(book, name, replace(result, code=code, ended=now, message=message))
 
 
-def _on_task_ended(book: RunBook, name: str, result: Result, task: Task, now: float) -> None:
+def _on_task_ended(book: RunBook, name: str, result: BackupResult, task: Task, now: float) -> None:
     """End the try with the outcome that its task has reported."""
     end = backup_end(task)
     if end.caveats:  # warnings, which a success may have too
-        result = replace(result, caveats=end.caveats, words=end.words)
-    if end.trouble is not None:
+        result = replace(result, caveats=end.caveats, message=end.description)
+    if end.failure_code is not None:
         # A stop that kept `after` from running counts as a failure, so that operators see it.
         if _was_stopped_on_request(task) and not _missed_after_suffix(book, name):
-            _interrupt(book, name, result, end.words, now)
+            _interrupt(book, name, result, end.description, now)
         else:
-            message = _out_of_memory_message(book) if end.took_server else end.words
+            message = _out_of_memory_message(book) if end.killed_server else end.description
             never_ran = task.state in _NEVER_RAN_STATES
-            _fail(book, name, result, end.trouble, message, now, never_ran)
-    elif book.verifies:
+            _fail(book, name, result, end.failure_code, message, now, never_ran)
+    elif book.is_test_restore:
         _finish(book, name, replace(result, code=ResultCode.VERIFIED, ended=now))
-    elif end.made or result.anyone or not book.backup.member:
+    elif end.made_backup or result.anyone or not book.backup.member:
         _finish(book, name, replace(result, code=ResultCode.MADE, ended=now, backup_id=end.id))
     else:
         _finish(book, name, replace(result, code=ResultCode.LEFT, ended=now))
@@ -304,8 +321,8 @@ def _on_task_ended(book: RunBook, name: str, result: Result, task: Task, now: fl
 def _fail(
     book: RunBook,
     name: str,
-    result: Result,
-    failure_code: Trouble,
+    result: BackupResult,
+    failure_code: FailureCode,
     message: str,
     now: float,
     never_ran: bool = False,
@@ -314,46 +331,48 @@ def _fail(
 
     `never_ran` says that the task was launched, but did not start.
     """
-    code = ResultCode.TIMED_OUT if failure_code is Trouble.TIMED_OUT else ResultCode.FAILED
-    failed = replace(result, code=code, ended=now, trouble=int(failure_code), words=message)
-    if result.trouble == Trouble.OUT_OF_MEMORY:
+    code = ResultCode.TIMED_OUT if failure_code is FailureCode.TIMED_OUT else ResultCode.FAILED
+    failed = replace(result, code=code, ended=now, failure_code=int(failure_code), message=message)
+    if result.failure_code == FailureCode.OUT_OF_MEMORY:
         # The server ran out of memory before the task ended. Keep that as the cause.
-        failed = replace(failed, trouble=result.trouble, words=result.words)
+        failed = replace(failed, failure_code=result.failure_code, message=result.message)
     if result.began and _launched_task(book, name, result) is not None:
-        failed = replace(failed, words=failed.words + _missed_after_suffix(book, name))
+        failed = replace(failed, message=failed.message + _missed_after_suffix(book, name))
 
     # A run stops a server only once. The exception is a first try whose task never ran.
-    has_used_its_stop = book.stops and result.began and not (never_ran and result.tries == 1)
+    has_used_its_stop = book.stops_server and result.began and not (never_ran and result.tries == 1)
     run = book.log.latest
     if run is not None and run.number == result.run and run.rest is None and not has_used_its_stop:
-        pause = limits.pause_before_retry(run, Trouble(failed.trouble), result.tries, book.verifies)
+        pause = limits.pause_before_retry(
+            run, FailureCode(failed.failure_code), result.tries, book.is_test_restore
+        )
         if pause is not None:
             # In this state, `deadline` is the time of the next try.
             failed = replace(failed, code=ResultCode.RETRYING, deadline=now + pause)
     _finish(book, name, failed)
 
 
-def _finish(book: RunBook, name: str, result: Result) -> None:
+def _finish(book: RunBook, name: str, result: BackupResult) -> None:
     """Store the outcome of a try, with its consequences for later tries, and end the turn."""
-    results = replace(book.known(name), last=result)
-    is_test_of_chosen_backup = book.verifies and result.backup_id
+    results = replace(book.results_of(name), last=result)
+    is_test_of_chosen_backup = book.is_test_restore and result.backup_id
     if result.code.is_good and not is_test_of_chosen_backup:
         results = replace(results, good=result)
     # The schedule does not try again with the amount of memory that was too little.
-    if result.trouble == Trouble.OUT_OF_MEMORY:
+    if result.failure_code == FailureCode.OUT_OF_MEMORY:
         results = replace(results, killed_at_mb=book.memory_mb(name))
     elif result.code.is_good:
         results = replace(results, killed_at_mb=0.0)
-    if book.stops and result.began:
+    if book.stops_server and result.began:
         results = _with_rest_after_stop(results, result)
-    book.put(results, result)
+    book.put_result(results, result)
     book.ledger.set_turn(name, book.plan, None)
-    forgive(book.ledger, name, book.task)
+    clear_backoff(book.ledger, name, book.task_name)
 
 
-def _with_rest_after_stop(results: InstanceResults, result: Result) -> InstanceResults:
+def _with_rest_after_stop(results: InstanceResults, result: BackupResult) -> InstanceResults:
     """Return the results with the time until which the schedule does not stop the server again."""
-    has_failed = result.trouble and not result.code.is_good
+    has_failed = result.failure_code and not result.code.is_good
     failed_stops = results.in_vain + 1 if has_failed else 0
     rest_seconds = limits.rest_after_stop(result.ended - result.began, failed_stops)
     may_get_another_turn = result.code in (ResultCode.RETRYING, ResultCode.LEFT)
@@ -361,65 +380,69 @@ def _with_rest_after_stop(results: InstanceResults, result: Result) -> InstanceR
     return replace(results, in_vain=failed_stops, rests_until=rests_until)
 
 
-def _end_turn(book: RunBook, name: str, result: Result) -> None:
+def _end_turn(book: RunBook, name: str, result: BackupResult) -> None:
     """Store a result that is neither a success nor a failure, and end the turn."""
-    book.put(book.known(name), result)
+    book.put_result(book.results_of(name), result)
     book.ledger.set_turn(name, book.plan, None)
 
 
-def blame_for_memory(book: RunBook, name: str) -> None:
+def blame_try_for_memory_kill(book: RunBook, name: str) -> None:
     """Name the try as the cause if a server of the instance ran out of memory during the try.
 
     The server and the backup's task share the memory of one container. Both the server's record and
     the try's result get a message that says which setting to raise.
     """
-    results = book.known(name)
+    results = book.results_of(name)
     pod = book.ledger.pods.get(name)
     result = results.running or results.last
-    if pod is None or result is None or not result.began or book.stops:
+    if pod is None or result is None or not result.began or book.stops_server:
         return
-    if result.ended and not result.trouble:
+    if result.ended and not result.failure_code:
         return
     message = _out_of_memory_message(book)
     for task in pod.tasks:
         if not _is_server_killed_during(book, task, result):
             continue
-        if task.message == reported(message):
+        if task.message == plain_cause(message):
             continue  # an earlier call has handled this failure
-        assert task.failed is not None
-        failure = replace(task.failed, text=message)
-        pod = pod.with_task(replace(task, failed=failure, message=reported(message)))
+        assert task.last_failure is not None
+        failure = replace(task.last_failure, text=message)
+        pod = pod.with_task(replace(task, last_failure=failure, message=plain_cause(message)))
         book.ledger.put_pod(pod)
-        blamed = replace(result, trouble=int(Trouble.OUT_OF_MEMORY), words=message)
+        blamed = replace(result, failure_code=int(FailureCode.OUT_OF_MEMORY), message=message)
         if result.ended:  # make the failure final, which cancels a planned retry
-            blamed = replace(blamed, words=message + _missed_after_suffix(book, name))
+            blamed = replace(blamed, message=message + _missed_after_suffix(book, name))
             _finish(book, name, replace(blamed, code=ResultCode.FAILED, deadline=0.0))
         else:
-            book.put(book.known(name), blamed)
+            book.put_result(book.results_of(name), blamed)
 
 
-def _is_server_killed_during(book: RunBook, task: Task, result: Result) -> bool:
+def _is_server_killed_during(book: RunBook, task: Task, result: BackupResult) -> bool:
     """Return whether the task is a server that died for lack of memory during the try."""
-    failure = task.failed
-    if task.name == book.task or failure is None or failure.kind is not FailureKind.OUT_OF_MEMORY:
+    failure = task.last_failure
+    if (
+        task.name == book.task_name
+        or failure is None
+        or failure.kind is not FailureKind.OUT_OF_MEMORY
+    ):
         return False
     if not task.dead or failure.at < result.began:
         return False
     if result.ended and failure.at > result.ended + BLAMED_SECONDS:
         return False
-    is_other_backup = any(spec.name == task.name and spec.backup for spec in book.pod.tasks)
+    is_other_backup = any(spec.name == task.name and spec.backup for spec in book.pod_spec.tasks)
     return not is_other_backup
 
 
 def _missed_after_suffix(book: RunBook, name: str) -> str:
     """Return the sentence to append if the backup's last task could not run `after`; else ""."""
     pod = book.ledger.pods.get(name)
-    missed = owing_after(pod, book.ledger.spec_of(pod)) if pod is not None else ()
-    return "".join(f". {warning}" for task, warning in missed if task.name == book.task)
+    missed = backups_with_missed_after(pod, book.ledger.spec_of(pod)) if pod is not None else ()
+    return "".join(f". {warning}" for task, warning in missed if task.name == book.task_name)
 
 
 def _out_of_memory_message(book: RunBook) -> str:
-    consequence = "" if book.stops else ", and its server was killed"
+    consequence = "" if book.stops_server else ", and its server was killed"
     return (
         f"the instance exceeded its memory limit while {book.plan} ran{consequence}:"
         f" raise `backups.{book.backup.name}.memory` in svc.yml"

@@ -11,13 +11,13 @@ suspend the schedule.
 
 from collections.abc import Mapping
 
-from holdfast.core.backups import run_orders
-from holdfast.core.backups.deletion import being_deleted
-from holdfast.core.backups.guardrails import forbidden_own
+from holdfast.core.backups import run_commands
+from holdfast.core.backups.deletion import why_being_deleted
+from holdfast.core.backups.guardrails import forbidden_own_backup
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.commands.no_effect import explain_no_effect
-from holdfast.core.errors import Conflict, Invalid, Outcome
-from holdfast.core.orders import (
+from holdfast.core.errors import CommandOutcome, Conflict, Invalid
+from holdfast.core.operator_commands import (
     ContinuePlan,
     ForceCompletePlan,
     InterruptPlan,
@@ -27,9 +27,9 @@ from holdfast.core.orders import (
     StopPlan,
     VerifyBackup,
 )
+from holdfast.core.records.backup_runs import Suspension
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.plan import Plan, Step
-from holdfast.core.records.runs import Suspension
 from holdfast.service.model import TRIAL, backup_task, trial_plan
 
 
@@ -39,7 +39,7 @@ def carry_out_backup_plan_command(
     command: PlanCommand,
     step: Step | None,
     now: float,
-) -> tuple[Outcome, str]:
+) -> tuple[CommandOutcome, str]:
     """Carry out a command on the plan `backup-NAME` or `verify-NAME`, and return the reply.
 
     `step` is the step that the command names; None means all instances. Raises CommandRefused.
@@ -51,33 +51,37 @@ def carry_out_backup_plan_command(
         case StartPlan() | RestartPlan():
             message = _start_run(run_book, command, step, now)
         case StopPlan():
-            records_before = (run_book.log, run_book.orders)
-            stopped_instances = run_orders.stop_runs(run_book, now)
-            if not stopped_instances and records_before == (run_book.log, run_book.orders):
-                return Outcome.DONE, explain_no_effect(plans[plan_name], command)
+            records_before = (run_book.log, run_book.overrides)
+            stopped_instances = run_commands.stop_runs(run_book, now)
+            if not stopped_instances and records_before == (run_book.log, run_book.overrides):
+                return CommandOutcome.DONE, explain_no_effect(plans[plan_name], command)
             message = f"{plan_name} was stopped"
             if stopped_instances:
-                message += f". {run_book.task} of {', '.join(stopped_instances)} is being stopped"
+                message += (
+                    f". {run_book.task_name} of {', '.join(stopped_instances)} is being stopped"
+                )
         case InterruptPlan():
-            has_changed = run_orders.pause_runs(run_book)
+            has_changed = run_commands.pause_runs(run_book)
             message = f"{plan_name} was paused: it starts no new steps; running ones finish"
         case ContinuePlan():
-            has_changed = run_orders.resume_runs(run_book, command.by, now)
+            has_changed = run_commands.resume_runs(run_book, command.by, now)
             message = f"{plan_name} was resumed"
         case ForceCompletePlan():
             if run_book.log.latest is None:
                 raise Conflict(
                     f"{plan_name} has no run whose steps could be skipped. Nothing was changed"
                 )
-            has_changed = run_orders.skip(run_book, [step.pod] if step else run_book.names(), now)
+            has_changed = run_commands.skip_instances(
+                run_book, [step.pod] if step else run_book.instance_names(), now
+            )
             skipped = step.name if step else plan_name
             message = f"{skipped} was marked as complete; it is skipped in this run"
         case _:
             raise Invalid(f"{command.verb} is not a command for plans")
 
     if not has_changed:
-        return Outcome.UNCHANGED, explain_no_effect(plans[plan_name], command)
-    return Outcome.DONE, message + _remark_on_suspension(plan_name, run_book.log.suspended)
+        return CommandOutcome.UNCHANGED, explain_no_effect(plans[plan_name], command)
+    return CommandOutcome.DONE, message + _remark_on_suspension(plan_name, run_book.log.suspended)
 
 
 def _start_run(
@@ -88,23 +92,23 @@ def _start_run(
     # The operator's policy may forbid the backup. A backup that stops its server may erase files.
     refusal = run_book.why_forbidden(step.pod) if step else run_book.why_all_forbidden()
     if not refusal:
-        refusal = run_book.why_erases([step.pod] if step else run_book.names())
+        refusal = run_book.why_stop_loses_files([step.pod] if step else run_book.instance_names())
     if refusal:
         raise Conflict(f"{plan_name} was not started: {refusal}. Nothing was changed")
 
-    was_busy = any(results.running for results in run_book.recorded())
+    was_busy = any(results.running for results in run_book.all_results())
     only_instance = step.pod if step else ""
     if isinstance(command, StartPlan):
         parameters = command.parameters
     else:
-        parameters = run_book.orders.parameters  # a restart keeps those of the previous run
+        parameters = run_book.overrides.parameters  # a restart keeps those of the previous run
     # One parameter can name the backup to test. It is dropped from a run of all instances.
     backup_id = parameters.get(TRIAL, "")
     if backup_id and not only_instance:
         parameters = {name: value for name, value in parameters.items() if name != TRIAL}
         backup_id = ""
 
-    run = run_orders.start_run(run_book, command.by, now, parameters, only_instance, backup_id)
+    run = run_commands.start_run(run_book, command.by, now, parameters, only_instance, backup_id)
     message = f"{plan_name} was started as run {run.number}"
     if was_busy:
         message += ". What is already under way ends first, and does not count for this run"
@@ -130,7 +134,7 @@ def verify_backup(ledger: Ledger, command: VerifyBackup, now: float) -> str:
     backup_id = command.snapshot
     plan_name = trial_plan(command.backup)
     _require_verifiable(ledger, command, plan_name, now)
-    run_orders.start_run(
+    run_commands.start_run(
         RunBook(ledger, plan_name), command.by, now, {TRIAL: backup_id}, instance, backup_id
     )
     return (
@@ -145,7 +149,7 @@ def _require_verifiable(ledger: Ledger, command: VerifyBackup, plan_name: str, n
     backup_id = command.snapshot
     task_name = backup_task(command.backup)
     is_defined = task_name in ledger.service.backups
-    if not is_defined or instance not in RunBook(ledger, plan_name).names():
+    if not is_defined or instance not in RunBook(ledger, plan_name).instance_names():
         raise Conflict(
             f"svc.yml has no backup {command.backup} of {instance}, so no instance can test it."
             " Nothing was changed"
@@ -156,10 +160,10 @@ def _require_verifiable(ledger: Ledger, command: VerifyBackup, plan_name: str, n
         raise Conflict(
             f"{instance} cannot test a backup where it is: {reason}. Nothing was changed"
         )
-    if breach := forbidden_own(ledger.guardrails, backup_id, command.classes):
+    if breach := forbidden_own_backup(ledger.guardrails, backup_id, command.classes):
         raise Conflict(f"{instance} cannot test it: {breach}. Nothing was changed")
 
-    if deletion := being_deleted(ledger, [backup_id], now):
+    if deletion := why_being_deleted(ledger, [backup_id], now):
         raise Conflict(f"Nothing was changed: {deletion}")
     pod = ledger.pods.get(instance)
     task = pod.task(task_name) if pod is not None else None

@@ -14,14 +14,14 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from holdfast.core.effects import Decline
-from holdfast.core.offers.duplicates import Duplicates
-from holdfast.core.offers.held import HeldOffers
+from holdfast.core.offers.duplicates import DuplicateTracker
+from holdfast.core.offers.held_offers import HeldOffers
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
-from holdfast.core.orders import Command, DestroyVolume, RestoreVolume
+from holdfast.core.operator_commands import Command, DestroyVolume, RestoreVolume
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.volumes.duplicate import Duplicate
-from holdfast.core.volumes.duplicate_orders import destroy_duplicate, use_duplicate
+from holdfast.core.volumes.duplicate_commands import destroy_duplicate, use_duplicate
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,7 +30,7 @@ class DuplicateCommands:
 
     ledger: Ledger
     """The service's records."""
-    duplicates: Duplicates
+    duplicates: DuplicateTracker
     """The duplicates that offers have shown."""
     held_offers: HeldOffers
     """The offers that the core has neither accepted nor declined yet."""
@@ -46,7 +46,7 @@ class DuplicateCommands:
 
         Raises Conflict.
         """
-        duplicate = self.duplicates.known.get(command.target)
+        duplicate = self.duplicates.by_id.get(command.target)
         if duplicate is None:
             return None
         if isinstance(command, DestroyVolume):
@@ -61,7 +61,7 @@ class DuplicateCommands:
     def _use(self, duplicate: Duplicate, command: RestoreVolume, now: float) -> str:
         """Change the instance's record to the duplicate's host, and return the reply."""
         last_offer = self.duplicates.last_offer(duplicate.id)
-        unreachable_since = self.unreachable_agents.away
+        unreachable_since = self.unreachable_agents.unreachable_since
         previous_pod = self.ledger.pods.get(duplicate.pod)
         message = use_duplicate(self.ledger, duplicate, last_offer, command, unreachable_since, now)
 
@@ -69,10 +69,10 @@ class DuplicateCommands:
         # remember that, so that no advice calls that copy the original.
         if previous_pod is not None and previous_pod.wrong_volumes:
             previous_reservation = previous_pod.reservation
-            if duplicate.is_of(previous_reservation):
+            if duplicate.duplicates_part_of(previous_reservation):
                 assert previous_reservation is not None
-                self.duplicates.note_wrong_data(previous_reservation)
-        self.duplicates.follow_records(now)  # drops this duplicate, which now matches the record
+                self.duplicates.record_wrong_data(previous_reservation)
+        self.duplicates.forget_resolved(now)  # drops this duplicate, which now matches the record
         self._decline_held_offers()
         return message
 

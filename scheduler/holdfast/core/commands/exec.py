@@ -6,8 +6,8 @@ gets only the program's name, because the arguments may contain secrets.
 """
 
 from holdfast.core.errors import Conflict
-from holdfast.core.launch.executor_release import lacks_in_words, release_of
-from holdfast.core.orders import ExecInPod
+from holdfast.core.launch.executor_release import describe_missing_features, release_of
+from holdfast.core.operator_commands import ExecInPod
 from holdfast.core.records.ledger import Ledger
 from holdfast_executor.contract.features import EXEC
 
@@ -24,5 +24,5 @@ def admit_exec(ledger: Ledger, command: ExecInPod) -> str:
         raise Conflict(f"{command.task} of {instance} does not run")
     missing_features = release_of(pod.executor).lacks([EXEC])
     if missing_features:
-        raise Conflict(lacks_in_words(pod, missing_features))
+        raise Conflict(describe_missing_features(pod, missing_features))
     return f"{command.program} runs in {command.task} of {instance}"

@@ -16,19 +16,19 @@ such as `db-0`. The *gate* decides whether an instance may be stopped on purpose
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TypeVar
 
-from holdfast.core import orders as cmd
-from holdfast.core.adoption import orders as adoption
+from holdfast.core import operator_commands as cmd
+from holdfast.core.adoption import commands as adoption
 from holdfast.core.adoption.runner import AdoptionRunner
-from holdfast.core.backups.deletion import delete_backup
-from holdfast.core.backups.give_up import give_up, to_give_up
+from holdfast.core.backups.deletion import approve_backup_deletion
+from holdfast.core.backups.give_up import give_up_restore, instance_to_give_up
 from holdfast.core.backups.repositories import change_password
-from holdfast.core.backups.restore_order import RestoreOrders
+from holdfast.core.backups.restore_checks import RestoreChecker
 from holdfast.core.certificate_renewal import check_rotation
 from holdfast.core.commands.backups import verify_backup
 from holdfast.core.commands.duplicates import DuplicateCommands
 from holdfast.core.commands.exec import admit_exec
+from holdfast.core.commands.freshness_wait import FreshnessWait
 from holdfast.core.commands.instances import InstanceCommands
-from holdfast.core.commands.news import FreshnessWait
 from holdfast.core.commands.plans import carry_out_plan_command
 from holdfast.core.commands.restore import RestoreCommands
 from holdfast.core.commands.state import confirm_write_access, store_file
@@ -37,19 +37,25 @@ from holdfast.core.commands.triggers import carry_out_triggered_plan_command
 from holdfast.core.disruption.cordon import start_maintenance
 from holdfast.core.disruption.gate import Gate
 from holdfast.core.effects import Effect, Log, Reply, RotateAuthority
-from holdfast.core.errors import CommandDeferred, CommandRefused, Conflict, NotYet, Outcome
-from holdfast.core.moves.orders import cancel_move, empty_host, move_pod, open_host
+from holdfast.core.errors import (
+    CommandDeferred,
+    CommandOutcome,
+    CommandRefused,
+    Conflict,
+    NotYetPossible,
+)
+from holdfast.core.moves.commands import cancel_move, empty_host, move_pod, open_host
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.plans.coordinator import PlanCoordinator
-from holdfast.core.plans.derive import RECOVERY, deploy_orders
+from holdfast.core.plans.derive import RECOVERY, deploy_overrides
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.recovery.policy import RecoveryPolicy
-from holdfast.core.replicated import orders as replicated
+from holdfast.core.replicated import commands as replicated
 from holdfast.core.uninstall import Uninstall
 from holdfast.core.volumes.destroy import destroy_volume, forget_volume
-from holdfast.core.volumes.give_back import GiveBack, Keeper
+from holdfast.core.volumes.give_back import Keeper, RestoreVolumeHandler
 from holdfast.core.volumes.grow import grow_volumes
 from holdfast.core.volumes.rule import GrowthRules
 from holdfast.core.volumes.shred import shred_volume
@@ -58,7 +64,7 @@ from holdfast.core.volumes.shrink import shrink_volumes
 ALLOWED_WHILE_UNINSTALLING = (cmd.UninstallService, cmd.ForceCompletePlan, cmd.DeleteBackup)
 """The only commands that reach their code during an uninstall. All others are refused."""
 
-CommandResult = str | tuple[Outcome, str]
+CommandResult = str | tuple[CommandOutcome, str]
 """The outcome and the message of a reply. A message alone has the outcome DONE."""
 
 _TableRow = tuple[type[cmd.Command], Callable[[Any, float], CommandResult]]
@@ -85,7 +91,7 @@ class CommandHandler:
         unexpected_resources: UnexpectedResources,
         uninstall: Uninstall,
         retired_volume_keepers: Sequence[Keeper],
-        restore_checks: RestoreOrders,
+        restore_checks: RestoreChecker,
         unreachable_agents: UnreachableAgents,
         new_id: Callable[[], str],
         kill_task: Callable[[str, str | None, float], bool],
@@ -111,7 +117,7 @@ class CommandHandler:
         self._duplicate_commands = duplicate_commands
         self._definition_errors = definition_errors
         """Why a changed svc.yml was refused. The plan `deploy` shows these errors."""
-        self._freshness_wait = FreshnessWait(gate.news)
+        self._freshness_wait = FreshnessWait(gate.freshness)
         self._stop_checks = StopChecks(ledger, gate, unreachable_agents, request_all_offers)
         self._instance_commands = InstanceCommands(
             ledger,
@@ -128,7 +134,7 @@ class CommandHandler:
         self._restore_commands = RestoreCommands(
             ledger, restore_checks, self._stop_checks, gate, new_id, request_all_offers
         )
-        self._volume_return = GiveBack(
+        self._volume_return = RestoreVolumeHandler(
             ledger,
             retired_volume_keepers,
             new_id,
@@ -150,7 +156,7 @@ class CommandHandler:
         except CommandRefused as refusal:
             outcome = refusal.outcome
             body = {"message": str(refusal)}
-            if isinstance(refusal, NotYet):
+            if isinstance(refusal, NotYetPossible):
                 body["waits_for"] = refusal.waits_for
         else:
             effects = self._effects_of_success(command)
@@ -158,15 +164,17 @@ class CommandHandler:
         self._freshness_wait.forget(command)
         reply = Reply(command.id, outcome, body)
         # The entry is stored in the same transaction as the changes of the command.
-        journal_entry = self._ledger.journal_command(command.by, command.words(), reply, now)
+        journal_entry = self._ledger.journal_command(
+            command.by, command.journal_description(), reply, now
+        )
         return [*effects, reply, journal_entry]
 
     def refuse(self, command: cmd.Command, reason: str) -> Reply:
         """Return the reply that refuses a deferred command. The caller does not try it again."""
         self._freshness_wait.forget(command)
-        return Reply(command.id, Outcome.CONFLICT, {"message": reason})
+        return Reply(command.id, CommandOutcome.CONFLICT, {"message": reason})
 
-    def _dispatch(self, command: cmd.Command, now: float) -> tuple[Outcome, str]:
+    def _dispatch(self, command: cmd.Command, now: float) -> tuple[CommandOutcome, str]:
         """Apply the checks that all commands share, and then run the command's own code."""
         is_uninstalling = self._uninstall.begun
         if is_uninstalling and not isinstance(command, ALLOWED_WHILE_UNINSTALLING):
@@ -176,17 +184,19 @@ class CommandHandler:
         # A volume command may name a duplicate: a copy of a reservation on another host.
         message = self._duplicate_commands.carry_out(command, now)
         if message is not None:
-            return Outcome.DONE, message
+            return CommandOutcome.DONE, message
 
         # While instances are taken over from dcos-commons or Marathon, some commands are refused.
-        adoption.refuse_meanwhile(self._ledger, command, self._adoption_runner.may_be_there)
+        adoption.refuse_during_adoption(
+            self._ledger, command, self._adoption_runner.may_have_volumes
+        )
         if not is_uninstalling and self._freshness_wait.must_wait(command, now):
             raise CommandDeferred
 
         carry_out = dict(self._table())[type(command)]
         result = carry_out(command, now)
         if isinstance(result, str):
-            return Outcome.DONE, result
+            return CommandOutcome.DONE, result
         return result
 
     def _effects_of_success(self, command: cmd.Command) -> list[Effect]:
@@ -202,7 +212,7 @@ class CommandHandler:
         body = {"message": message}
         target = _shown_target(command)
         if isinstance(command, cmd.SwitchOver):
-            body["switchover"] = self._gate.leaders.under_way(target)
+            body["switchover"] = self._gate.leaders.running_switchover_id(target)
         elif target in self._ledger.pods:
             body["pod"] = target
         return body
@@ -232,7 +242,7 @@ class CommandHandler:
             _row(cmd.RestorePod, self._restore_commands.restore_backup),
             _row(cmd.AskRestoreTimes, self._restore_commands.restore_times),
             _row(cmd.VerifyBackup, lambda command, now: verify_backup(ledger, command, now)),
-            _row(cmd.DeleteBackup, lambda command, now: delete_backup(ledger, command)),
+            _row(cmd.DeleteBackup, lambda command, now: approve_backup_deletion(ledger, command)),
             _row(cmd.ChangePassword, lambda command, now: change_password(command)),
             # Volumes.
             _row(cmd.DestroyVolume, self._destroy_volume),
@@ -268,13 +278,13 @@ class CommandHandler:
     def _kill_orphan(self, command: cmd.KillOrphan, now: float) -> str:
         """Kill a task by its id, but only if no record knows the task."""
         task_id = command.target
-        moving_instance = self._ledger.index.transfers.get(task_id)
+        moving_instance = self._ledger.index.move_by_transfer_task.get(task_id)
         if moving_instance is not None:
             raise Conflict(
                 f"{task_id} copies the data of {moving_instance}; nothing was changed. Use"
                 f" `holdfast pod move {moving_instance} --cancel`"
             )
-        owner = self._ledger.index.owners.get(task_id)
+        owner = self._ledger.index.task_owners.get(task_id)
         if owner is not None:
             raise Conflict(
                 f"{task_id} belongs to {owner}; nothing was changed. Use `holdfast pod"
@@ -288,11 +298,13 @@ class CommandHandler:
 
         The choice of the new leader depends on whether an update continues by itself.
         """
-        self._coordinator.renew_orders(now)  # a new definition makes its canaries wait again
-        deploy_overrides = deploy_orders(self._coordinator.situation(now))
-        update_continues = not (deploy_overrides.has_pause or self._gate.failing)
+        self._coordinator.renew_overrides(now)  # a new definition makes its canaries wait again
+        overrides = deploy_overrides(self._coordinator.plan_inputs(now))
+        update_continues = not (overrides.has_pause or self._gate.update_failures)
         states_are_current = self._stop_checks.are_task_states_current(now)
-        return self._gate.leaders.order(command, states_are_current, update_continues, now)
+        return self._gate.leaders.on_switchover_command(
+            command, states_are_current, update_continues, now
+        )
 
     def _start_maintenance(self, command: cmd.StartMaintenance, now: float) -> CommandResult:
         return start_maintenance(self._ledger, command.target, now)
@@ -318,7 +330,7 @@ class CommandHandler:
 
     def _restore_volume(self, command: cmd.RestoreVolume, now: float) -> str:
         """Give a volume back to its instance, once its agent or Ceph has shown that it exists."""
-        message = self._volume_return.order(command, now)
+        message = self._volume_return.carry_out(command, now)
         if message is None:
             raise CommandDeferred
         return message
@@ -330,7 +342,7 @@ class CommandHandler:
         return shrink_volumes(self._ledger, command.target, command.path, command.size, now)
 
     def _snapshot_volumes(self, command: cmd.SnapshotVolume, now: float) -> CommandResult:
-        return replicated.snapshot(self._ledger, command.target, command.name, now)
+        return replicated.request_snapshot(self._ledger, command.target, command.name, now)
 
     # -- plans ----------------------------------------------------------------------------------
 
@@ -342,10 +354,10 @@ class CommandHandler:
 
         pod = self._pod_whose_restore_is_forced(command)
         if pod is not None:
-            message = give_up(ledger, pod, self._new_id, now)
+            message = give_up_restore(ledger, pod, self._new_id, now)
             return message + self._stop_checks.after_leaving_agent(pod.name, now)
 
-        starts_by_itself = command.target in ledger.triggers
+        starts_by_itself = command.target in ledger.trigger_records
         plans = self._coordinator.plans(now, self._definition_errors)
         if starts_by_itself:
             return carry_out_triggered_plan_command(ledger, plans, command, now)
@@ -361,7 +373,7 @@ class CommandHandler:
             return None
         if not command.phase or command.step is not None:
             return None
-        return to_give_up(self._ledger, command.phase)
+        return instance_to_give_up(self._ledger, command.phase)
 
     # -- the takeover from dcos-commons or Marathon ---------------------------------------------
 
@@ -369,7 +381,7 @@ class CommandHandler:
         return adoption.start(self._ledger, command, self._new_id, now)
 
     def _undo_adoption(self, command: cmd.UndoAdoption, now: float) -> CommandResult:
-        return adoption.undo(self._ledger, command, self._adoption_runner.old, now)
+        return adoption.undo(self._ledger, command, self._adoption_runner.old_service, now)
 
     def _finish_adoption(self, command: cmd.FinishAdoption, now: float) -> CommandResult:
         return adoption.finish(self._ledger, self._adoption_runner.twins, now)

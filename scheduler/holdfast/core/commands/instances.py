@@ -20,28 +20,40 @@ from holdfast.core.commands.pause import apply_pause_change, requested_pause_cha
 from holdfast.core.commands.stop_checks import StopChecks
 from holdfast.core.commands.writers import confirm_stopped, require_confirmation
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.disruption.stop_rules import FORCE_SKIPS, Action, Rule
-from holdfast.core.instances.data_loss import DataLoss, loss_of, put_off, refuse_unnamed
-from holdfast.core.instances.replace import ORDERED, known_pod, replace_pod, restart_pod
-from holdfast.core.offers.duplicates import Duplicates
+from holdfast.core.disruption.stop_rules import FORCE_SKIPS, StopAction, StopRule
+from holdfast.core.instances.data_loss import (
+    DataLoss,
+    loss_by_replacement,
+    postpone_replacement,
+    refuse_unconfirmed_loss,
+)
+from holdfast.core.instances.replace import BY_COMMAND, replace_pod, require_pod, restart_pod
+from holdfast.core.offers.duplicates import DuplicateTracker
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
-from holdfast.core.orders import FailOverPod, PausePod, Recover, ReplacePod, RestartPod, ResumePod
-from holdfast.core.plans.coordinator import FORMER, PlanCoordinator
+from holdfast.core.operator_commands import (
+    FailOverPod,
+    PausePod,
+    Recover,
+    ReplacePod,
+    RestartPod,
+    ResumePod,
+)
+from holdfast.core.plans.coordinator import KEEPS_OLD_DEFINITION, PlanCoordinator
 from holdfast.core.plans.derive import RECOVERY
+from holdfast.core.records.external_writers import PossibleWriter
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.writers import Writer
 from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.core.recovery.proposal import (
     CONTINUE_PLAN,
     FAIL_OVER,
     REPLACE_POD,
     ProposedCommand,
-    proposal,
+    propose_commands,
 )
-from holdfast.core.recovery.recover import chosen, recover
-from holdfast.core.replicated import orders as replicated
+from holdfast.core.recovery.recover import agreed_commands, carry_out_proposal
+from holdfast.core.replicated import commands as replicated
 from holdfast.core.replicated.failover import agent_to_leave, fail_over
-from holdfast.core.replicated.near_copy import pass_over
+from holdfast.core.replicated.near_copy import avoid_agent_for_attaches
 from holdfast.core.stamps.mismatches import accept_data, require_wrong_data
 from holdfast.core.volumes.rule import GrowthRules
 from holdfast.service.instance_names import type_of
@@ -60,7 +72,7 @@ class InstanceCommands:
         recovery: RecoveryPolicy,
         volume_growth: GrowthRules,
         unreachable_agents: UnreachableAgents,
-        duplicates: Duplicates,
+        duplicates: DuplicateTracker,
         new_id: Callable[[], str],
         request_all_offers: Callable[[float], None],
     ) -> None:
@@ -86,22 +98,29 @@ class InstanceCommands:
         # An executor refuses a volume whose directory is another one, or older than expected.
         accepts_wrong_data = name in command.accept
         if accepts_wrong_data:
-            require_wrong_data(known_pod(ledger, name))
+            require_wrong_data(require_pod(ledger, name))
         confirmed_writers = writers if name in command.stopped else []
         if confirmed_writers and not self._has_reservation(name):
             # The instance has left its agent already, and waits only for this confirmation.
             return confirm_stopped(ledger, name, confirmed_writers)
 
-        self._stop_checks.require_stop_allowed(Action.RESTART, name, now, _skipped_rules(command))
+        self._stop_checks.require_stop_allowed(
+            StopAction.RESTART, name, now, _skipped_rules(command)
+        )
         confirm_stopped(ledger, name, confirmed_writers)
         message = restart_pod(ledger, name)
         if accepts_wrong_data:
             message += f". {accept_data(ledger, name)}"
         # During an update a restart usually applies the new definition. Say if it does not.
-        why_not_updated = self._coordinator.former_because(name)
+        why_not_updated = self._coordinator.why_keeps_old_definition(name)
         if why_not_updated is not None:
-            message += f". {FORMER[0].upper()}{FORMER[1:]}, because {why_not_updated}"
-        self._gate.checks.done(name)  # earlier answers of the disruption check no longer count
+            message += (
+                f". {KEEPS_OLD_DEFINITION[0].upper()}{KEEPS_OLD_DEFINITION[1:]}, because"
+                f" {why_not_updated}"
+            )
+        self._gate.disruption_checks.on_stop(
+            name
+        )  # earlier answers of the disruption check no longer count
         return message + self._stop_checks.remark_on_writers(name)
 
     def replace(self, command: ReplacePod, now: float) -> str:
@@ -118,14 +137,16 @@ class InstanceCommands:
         if name not in command.empty:
             # If the only copy of the data has just become unreachable, its agent gets some time
             # to return. The gate is asked when that time is over.
-            postponement = put_off(ledger, self._data_loss(name), now)
+            postponement = postpone_replacement(ledger, self._data_loss(name), now)
             if postponement is not None:
                 confirm_stopped(ledger, name, writers)
                 return postponement
         if not command.force:
             self._require_space_for_new_volumes(name)
 
-        self._stop_checks.require_stop_allowed(Action.REPLACE, name, now, _skipped_rules(command))
+        self._stop_checks.require_stop_allowed(
+            StopAction.REPLACE, name, now, _skipped_rules(command)
+        )
         confirm_stopped(ledger, name, writers)
         message = replace_pod(ledger, name, self._new_id, now)
         return message + self._stop_checks.after_leaving_agent(name, now)
@@ -134,11 +155,15 @@ class InstanceCommands:
         """Start the instance on another agent with its volumes in Ceph, without a clean stop."""
         ledger = self._ledger
         name = command.target
-        agent_id = agent_to_leave(ledger, name, self._unreachable_agents.away, command.force)
-        self._stop_checks.require_stop_allowed(Action.FAILOVER, name, now, _skipped_rules(command))
+        agent_id = agent_to_leave(
+            ledger, name, self._unreachable_agents.unreachable_since, command.force
+        )
+        self._stop_checks.require_stop_allowed(
+            StopAction.FAILOVER, name, now, _skipped_rules(command)
+        )
         # Avoid that agent for a while, so that the instance does not start there again.
-        pass_over(ledger, agent_id, f"{name} has just failed over from it", now)
-        message = fail_over(ledger, name, ORDERED.text, self._new_id, now)
+        avoid_agent_for_attaches(ledger, agent_id, f"{name} has just failed over from it", now)
+        message = fail_over(ledger, name, BY_COMMAND.text, self._new_id, now)
         return message + self._stop_checks.after_leaving_agent(name, now)
 
     def pause_or_resume(self, command: PausePod | ResumePod, now: float) -> str:
@@ -151,16 +176,18 @@ class InstanceCommands:
                 skipped_rules = _skipped_rules(command)
             else:
                 # A paused task serves no clients, so stopping it is harmless under these rules.
-                skipped_rules = (Rule.STORAGE, Rule.ACTIVITY)
+                skipped_rules = (StopRule.STORAGE, StopRule.ACTIVITY)
             self._stop_checks.require_stop_allowed(
-                Action.PAUSE, name, now, skipped_rules, stopping_tasks
+                StopAction.PAUSE, name, now, skipped_rules, stopping_tasks
             )
         if stopping_tasks:
-            self._gate.checks.done(name)  # earlier answers of the disruption check no longer count
+            self._gate.disruption_checks.on_stop(
+                name
+            )  # earlier answers of the disruption check no longer count
 
         down_peers = [
             peer
-            for peer, is_serving in self._gate.down.current(type_of(name)).items()
+            for peer, is_serving in self._gate.down.current_of_type(type_of(name)).items()
             if peer != name and not is_serving
         ]
         return apply_pause_change(self._ledger, change, down_peers)
@@ -172,7 +199,7 @@ class InstanceCommands:
         writers_by_name = {
             action.target: self._stop_checks.writers(action.target)
             for action in actions
-            if action.order == REPLACE_POD
+            if action.verb == REPLACE_POD
         }
         self._require_actions_allowed(command, actions, writers_by_name, now)
 
@@ -185,26 +212,28 @@ class InstanceCommands:
         remaining_actions = [
             action
             for action in actions
-            if action.order != REPLACE_POD or self._has_reservation(action.target)
+            if action.verb != REPLACE_POD or self._has_reservation(action.target)
         ]
         if remaining_actions or not messages:
-            messages.append(recover(ledger, remaining_actions, self._new_id, now))
+            messages.append(carry_out_proposal(ledger, remaining_actions, self._new_id, now))
         self._request_all_offers(now)
         return "; ".join(messages)
 
     def _agreed_actions(self, command: Recover, now: float) -> list[ProposedCommand]:
         """Return the actions that the command names. Raise Conflict if one is no longer needed."""
-        self._recovery.assessment.renew(now, whole=True)  # decides anew on all failed instances
-        recovery_overrides = self._ledger.orders.get(RECOVERY)
-        decisions = self._recovery.verdicts.values()
-        proposed = proposal(decisions, recovery_overrides, self._volume_growth.proposed)
-        return chosen(proposed, command.seen)
+        self._recovery.assessment.update(
+            now, decide_all=True
+        )  # decides anew on all failed instances
+        recovery_overrides = self._ledger.plan_overrides.get(RECOVERY)
+        decisions = self._recovery.decisions.values()
+        proposed = propose_commands(decisions, recovery_overrides, self._volume_growth.proposed)
+        return agreed_commands(proposed, command.seen)
 
     def _require_actions_allowed(
         self,
         command: Recover,
         actions: Sequence[ProposedCommand],
-        writers_by_name: dict[str, list[Writer]],
+        writers_by_name: dict[str, list[PossibleWriter]],
         now: float,
     ) -> None:
         """Raise Conflict if any replacement or failover among the actions is not allowed.
@@ -212,25 +241,28 @@ class InstanceCommands:
         `writers_by_name` has an entry for each instance that is to be replaced.
         """
         # The gate refuses a stop while recovery is paused, but this command may resume recovery.
-        resumes_recovery = any(action.order == CONTINUE_PLAN for action in actions)
-        skipped_rules = (Rule.RECOVERY,) if resumes_recovery else ()
+        resumes_recovery = any(action.verb == CONTINUE_PLAN for action in actions)
+        skipped_rules = (StopRule.RECOVERY,) if resumes_recovery else ()
         require_stop_allowed = self._stop_checks.require_stop_allowed
         for name, writers in writers_by_name.items():
-            require_stop_allowed(Action.RECOVER, name, now, skipped_rules)
+            require_stop_allowed(StopAction.RECOVER, name, now, skipped_rules)
             require_confirmation(self._ledger, name, writers, _confirmed_as_stopped(command))
-            refuse_unnamed(self._data_loss(name), command.empty, now)
+            refuse_unconfirmed_loss(self._data_loss(name), command.empty, now)
         for action in actions:
-            if action.order == FAIL_OVER:
-                require_stop_allowed(Action.FAILOVER, action.target, now, skipped_rules)
+            if action.verb == FAIL_OVER:
+                require_stop_allowed(StopAction.FAILOVER, action.target, now, skipped_rules)
 
     def _data_loss(self, name: str) -> DataLoss | None:
         """Return which data a replacement of the instance would give up now. None for no data."""
         ledger = self._ledger
         # An instance that is down, or whose agent may go down, does not count as a copy.
-        unreliable = {*self._gate.down.current(type_of(name)), *self._gate.down.going()}
-        unreachable_since = self._unreachable_agents.away
-        advice_on_duplicates = self._duplicates.advice().get(name, "")
-        return loss_of(
+        unreliable = {
+            *self._gate.down.current_of_type(type_of(name)),
+            *self._gate.down.on_serviced_agents(),
+        }
+        unreachable_since = self._unreachable_agents.unreachable_since
+        advice_on_duplicates = self._duplicates.advice_by_instance().get(name, "")
+        return loss_by_replacement(
             ledger.service,
             ledger.pods,
             unreliable,
@@ -249,12 +281,14 @@ class InstanceCommands:
         pod = self._ledger.pods.get(name)
         if pod is None or not pod.has_live_tasks:
             return
-        is_in_definition = self._ledger.rank(name) is not None
+        is_in_definition = self._ledger.position_if_wanted(name) is not None
         if is_in_definition:
             replicated.require_room(self._ledger, self._ledger.service.pod(pod.type))
 
 
-def _skipped_rules(command: RestartPod | ReplacePod | FailOverPod | PausePod) -> Container[Rule]:
+def _skipped_rules(
+    command: RestartPod | ReplacePod | FailOverPod | PausePod,
+) -> Container[StopRule]:
     """Return the gate's rules that do not apply because of `--force`."""
     return FORCE_SKIPS if command.force else ()
 

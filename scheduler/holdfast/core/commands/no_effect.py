@@ -12,7 +12,7 @@ import shlex
 from collections.abc import Iterator
 
 from holdfast.core.errors import Conflict
-from holdfast.core.orders import (
+from holdfast.core.operator_commands import (
     ContinuePlan,
     ForceCompletePlan,
     PlanCommand,
@@ -21,7 +21,7 @@ from holdfast.core.orders import (
     StopPlan,
 )
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY
-from holdfast.core.records.plan import Plan, Status
+from holdfast.core.records.plan import Plan, PlanStatus
 
 
 def require_steps(plan: Plan) -> None:
@@ -62,9 +62,9 @@ def _explain_not_paused(plan: Plan, target: str) -> str:
     Raises Conflict if an update has stopped by itself because an instance fails. A resume cannot
     make that update continue.
     """
-    if plan.stopped and plan.status is Status.DELAYED:
+    if plan.stopped and plan.status is PlanStatus.DELAYED:
         raise Conflict(f"Nothing was changed, because no operator paused {target}: {plan.stopped}")
-    if plan.status is Status.COMPLETE:
+    if plan.status is PlanStatus.COMPLETE:
         return f"{target} is complete and not paused; nothing was changed"
     return f"{target} is not paused; nothing was changed"
 
@@ -78,7 +78,11 @@ def _suggestions(plan: Plan, command: PlanCommand) -> Iterator[str]:
         if phase.interrupted or has_waiting_canary:
             resume_phase = _command_line("resume", plan.name, phase.name)
             yield f"Its phase {phase.name} waits: type {resume_phase}"
-    if isinstance(command, StartPlan) and plan.name == DEPLOY and plan.status is Status.COMPLETE:
+    if (
+        isinstance(command, StartPlan)
+        and plan.name == DEPLOY
+        and plan.status is PlanStatus.COMPLETE
+    ):
         yield f"To launch its tasks again, type {_command_line('restart', DEPLOY)}"
 
 
@@ -93,7 +97,7 @@ def _explain_not_restarted(plan: Plan, target: str) -> str:
             f"{target} is not running, so there is nothing to restart. Nothing was changed. To"
             f" start it, type {_command_line('start', plan.name)}"
         )
-    if plan.name == RECOVERY and plan.status is Status.COMPLETE:
+    if plan.name == RECOVERY and plan.status is PlanStatus.COMPLETE:
         return (
             "no instance needs recovery; nothing was changed. To restart one, type `holdfast pod"
             " restart POD`"

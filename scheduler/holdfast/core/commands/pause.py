@@ -14,7 +14,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 
 from holdfast.core.errors import NotFound
-from holdfast.core.orders import PausePod, ResumePod
+from holdfast.core.operator_commands import PausePod, ResumePod
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
@@ -31,7 +31,7 @@ RESUMING = "RESUMING"
 """The task should run its own command, and its last launch is still a paused one."""
 
 
-def shown(task: Task | None, should_be_paused: bool) -> str | None:
+def task_pause_status(task: Task | None, should_be_paused: bool) -> str | None:
     """Return the task's pause status, or None if a pause does not concern the task.
 
     `task` is None for a task that was never launched.
@@ -39,19 +39,19 @@ def shown(task: Task | None, should_be_paused: bool) -> str | None:
     if task is None:
         return PAUSING if should_be_paused else None
     if should_be_paused:
-        is_sleeping = task.paused and task.state is TaskState.RUNNING and task.stopping is None
+        is_sleeping = task.paused and task.state is TaskState.RUNNING and task.stop_cause is None
         return PAUSED if is_sleeping else PAUSING
     return RESUMING if task.paused else None
 
 
-def step_shown(
+def step_pause_status(
     pod: Pod | None, step_tasks: Iterable[str], paused_tasks: Collection[str]
 ) -> str | None:
     """Return the pause status of a plan's step, or None unless all its tasks should be paused."""
     names = list(step_tasks)
     if pod is None or not names or not set(names) <= set(paused_tasks):
         return None
-    statuses = {shown(pod.task(name), True) for name in names}
+    statuses = {task_pause_status(pod.task(name), True) for name in names}
     return PAUSED if statuses == {PAUSED} else PAUSING
 
 
@@ -172,4 +172,4 @@ def _marked_for_restart(task: Task, change: PauseChange) -> Task:
     """
     if task.name not in change.changed_tasks or task.dead:
         return task
-    return replace(task, stopping=change.cause, failures=0, not_before=0.0)
+    return replace(task, stop_cause=change.cause, failure_count=0, backoff_ends_at=0.0)

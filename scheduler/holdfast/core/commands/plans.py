@@ -17,12 +17,12 @@ import re
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
 
-from holdfast.core.backups.adoption import run_plans
+from holdfast.core.backups.startup import pod_types_by_backup_plan
 from holdfast.core.commands.backups import carry_out_backup_plan_command
 from holdfast.core.commands.no_effect import describe_target, explain_no_effect, require_steps
-from holdfast.core.errors import Conflict, Invalid, NotFound, Outcome
-from holdfast.core.instances.replace import stopped
-from holdfast.core.orders import (
+from holdfast.core.errors import CommandOutcome, Conflict, Invalid, NotFound
+from holdfast.core.instances.replace import marked_for_restart
+from holdfast.core.operator_commands import (
     ContinuePlan,
     ForceCompletePlan,
     InterruptPlan,
@@ -36,15 +36,15 @@ from holdfast.core.records import overrides as override_rules
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.plan import Phase, Plan, Status, Step
-from holdfast.core.records.step_status import RESTART
+from holdfast.core.records.plan import Phase, Plan, PlanStatus, Step
+from holdfast.core.records.step_status import RESTART_RUN
 from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.missing_parameters import missing_parameters
 from holdfast.service.model import ServiceSpec
 from holdfast.service.plan_parameters import refused_parameter
 
-PARAMETER = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
+PARAMETER_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 """A valid name of a plan's parameter. The plan's tasks get parameters as environment variables."""
 
 _STOP_CAUSE = Cause(CauseCode.PLAN_STOPPED, "its plan was stopped by the operator")
@@ -76,11 +76,11 @@ class _PlanRequest:
 
 def carry_out_plan_command(
     ledger: Ledger, plans: Mapping[str, Plan], command: PlanCommand, now: float
-) -> tuple[Outcome, str]:
+) -> tuple[CommandOutcome, str]:
     """Carry out a command on one of `plans`, which has the service's plans by name."""
     if command.target not in plans:
         raise NotFound(f"there is no plan {command.target}; the plans are {', '.join(plans)}")
-    backup_plans = run_plans(ledger)
+    backup_plans = pod_types_by_backup_plan(ledger)
     if command.target in backup_plans:
         return _backup_plan_command(ledger, plans, command, backup_plans[command.target], now)
 
@@ -111,7 +111,7 @@ def carry_out_plan_command(
 
 def _backup_plan_command(
     ledger: Ledger, plans: Mapping[str, Plan], command: PlanCommand, pod_type: str, now: float
-) -> tuple[Outcome, str]:
+) -> tuple[CommandOutcome, str]:
     """Validate a command on a plan that backs up the instances of `pod_type`, and pass it on.
 
     Such a plan has a step for each instance, and `plans` derives a plan when it is read. So the
@@ -151,7 +151,7 @@ def _named_phase_and_step(plan: Plan, command: PlanCommand) -> tuple[Phase | Non
 def _current_overrides(ledger: Ledger, plan: Plan) -> PlanOverrides:
     """Return the plan's stored overrides, or the default ones if none are stored."""
     default = PlanOverrides(plan.name, interrupted=plan.name not in BUILT_IN)
-    overrides = ledger.orders.get(plan.name, default)
+    overrides = ledger.plan_overrides.get(plan.name, default)
     if plan.name == DEPLOY and overrides.about != ledger.target_id:
         # Forced steps and released canaries are valid for one version of svc.yml only.
         return replace(overrides, about=ledger.target_id, forced=frozenset(), canaries={})
@@ -161,47 +161,47 @@ def _current_overrides(ledger: Ledger, plan: Plan) -> PlanOverrides:
 # -- pause, resume and force-complete -----------------------------------------------------------
 
 
-def _resume(ledger: Ledger, request: _PlanRequest) -> tuple[Outcome, str]:
+def _resume(ledger: Ledger, request: _PlanRequest) -> tuple[CommandOutcome, str]:
     """Resume the plan or the phase. In a canary phase, release the next canary."""
-    new_overrides, outcome = override_rules.proceed(request.overrides, request.phase)
-    if outcome is Outcome.UNCHANGED:
-        return Outcome.UNCHANGED, request.no_effect_message()
-    ledger.put_orders(new_overrides)
-    return Outcome.DONE, f"{request.description} was resumed"
+    new_overrides, outcome = override_rules.apply_continue(request.overrides, request.phase)
+    if outcome is CommandOutcome.UNCHANGED:
+        return CommandOutcome.UNCHANGED, request.no_effect_message()
+    ledger.put_plan_overrides(new_overrides)
+    return CommandOutcome.DONE, f"{request.description} was resumed"
 
 
-def _pause(ledger: Ledger, request: _PlanRequest) -> tuple[Outcome, str]:
-    new_overrides, outcome = override_rules.interrupt(
+def _pause(ledger: Ledger, request: _PlanRequest) -> tuple[CommandOutcome, str]:
+    new_overrides, outcome = override_rules.apply_interrupt(
         request.overrides, request.plan, request.phase
     )
-    if outcome is Outcome.UNCHANGED:
-        return Outcome.UNCHANGED, request.no_effect_message()
-    ledger.put_orders(new_overrides)
+    if outcome is CommandOutcome.UNCHANGED:
+        return CommandOutcome.UNCHANGED, request.no_effect_message()
+    ledger.put_plan_overrides(new_overrides)
     message = f"{request.description} was paused: it starts no new steps; running ones finish"
-    return Outcome.DONE, message
+    return CommandOutcome.DONE, message
 
 
-def _force_complete(ledger: Ledger, request: _PlanRequest) -> tuple[Outcome, str]:
+def _force_complete(ledger: Ledger, request: _PlanRequest) -> tuple[CommandOutcome, str]:
     """Mark the named steps as complete, whatever their tasks do."""
     plan = request.plan
     step = request.step
-    new_overrides, outcome = override_rules.force_complete(
+    new_overrides, outcome = override_rules.apply_force_complete(
         request.overrides, plan, request.phase, step
     )
-    if outcome is Outcome.UNCHANGED:
-        return Outcome.UNCHANGED, request.no_effect_message()
+    if outcome is CommandOutcome.UNCHANGED:
+        return CommandOutcome.UNCHANGED, request.no_effect_message()
     if not _can_be_forced(plan, step):
         raise Conflict(
             f"steps of {plan.name} cannot be marked as complete. To pause it, use `interrupt`"
         )
-    ledger.put_orders(new_overrides)
+    ledger.put_plan_overrides(new_overrides)
     message = f"{request.description} was marked as complete, whatever its tasks do"
     if plan.name == DECOMMISSION and step is not None:
         message += (
             f". {step.pod} is removed without this step, so the other instances may LACK"
             " its data. Its volumes are kept"
         )
-    return Outcome.DONE, message
+    return CommandOutcome.DONE, message
 
 
 def _can_be_forced(plan: Plan, step: Step | None) -> bool:
@@ -219,7 +219,9 @@ def _can_be_forced(plan: Plan, step: Step | None) -> bool:
 # -- start and stop -----------------------------------------------------------------------------
 
 
-def _start_or_stop_built_in_plan(ledger: Ledger, request: _PlanRequest) -> tuple[Outcome, str]:
+def _start_or_stop_built_in_plan(
+    ledger: Ledger, request: _PlanRequest
+) -> tuple[CommandOutcome, str]:
     """Resume a built-in plan for `plan start`, or pause it for `plan stop`.
 
     Unlike in dcos-commons, the plan is not reset to its first step. Otherwise a step that formats a
@@ -229,55 +231,57 @@ def _start_or_stop_built_in_plan(ledger: Ledger, request: _PlanRequest) -> tuple
     if isinstance(request.command, StartPlan):
         if request.command.parameters:
             raise Invalid(f"{plan.name} takes no parameters. Nothing was changed")
-        new_overrides, outcome = override_rules.proceed(request.overrides, None)
+        new_overrides, outcome = override_rules.apply_continue(request.overrides, None)
         message = f"{plan.name} was resumed; steps that are COMPLETE are not repeated"
     else:
-        new_overrides, outcome = override_rules.interrupt(request.overrides, plan, None)
+        new_overrides, outcome = override_rules.apply_interrupt(request.overrides, plan, None)
         message = f"{plan.name} was paused: it starts no new steps; running ones finish"
-    if outcome is Outcome.UNCHANGED:
-        return Outcome.DONE, request.no_effect_message()
-    ledger.put_orders(new_overrides)
-    return Outcome.DONE, message
+    if outcome is CommandOutcome.UNCHANGED:
+        return CommandOutcome.DONE, request.no_effect_message()
+    ledger.put_plan_overrides(new_overrides)
+    return CommandOutcome.DONE, message
 
 
 def _start_custom_plan(
     ledger: Ledger, plan: Plan, overrides: PlanOverrides, command: StartPlan, now: float
-) -> tuple[Outcome, str]:
+) -> tuple[CommandOutcome, str]:
     """Begin a new run, or continue an unfinished run. Failed tasks are retried immediately."""
     warning = check_start(ledger.service, plan, command)
-    new_overrides = override_rules.start(overrides, plan, command.parameters, now)
+    new_overrides = override_rules.apply_start(overrides, plan, command.parameters, now)
     _change_one_off_tasks(ledger, plan.name, _without_backoff)
     message = _describe_start(plan, overrides, new_overrides) + warning
-    ledger.put_orders(new_overrides)
-    return Outcome.DONE, message
+    ledger.put_plan_overrides(new_overrides)
+    return CommandOutcome.DONE, message
 
 
 def _describe_start(plan: Plan, before: PlanOverrides, after: PlanOverrides) -> str:
     """Return the reply that says what `plan start` has changed."""
-    if before.run == 0 and plan.status is Status.COMPLETE:
+    if before.run == 0 and plan.status is PlanStatus.COMPLETE:
         return f"all tasks of {plan.name} run already; nothing was changed"
     if before.interrupted or after.run != before.run:
         return f"{plan.name} was started"
     if after.parameters != before.parameters:
         return f"{plan.name} is running already. Only its next launches get these parameters"
-    if any(step.status is Status.DELAYED for step in plan.steps()):
+    if any(step.status is PlanStatus.DELAYED for step in plan.steps()):
         return f"{plan.name} is running already. Its failed tasks are tried again at once"
     return f"{plan.name} is running already; nothing was changed"
 
 
-def _stop_custom_plan(ledger: Ledger, request: _PlanRequest) -> tuple[Outcome, str]:
+def _stop_custom_plan(ledger: Ledger, request: _PlanRequest) -> tuple[CommandOutcome, str]:
     """Kill the plan's one-off tasks, pause the plan, and reset it to its first step."""
     plan = request.plan
-    new_overrides = override_rules.stop(request.overrides)
-    killed = _change_one_off_tasks(ledger, plan.name, lambda task: stopped(task, _STOP_CAUSE))
-    is_at_start = all(step.status is Status.PENDING for step in plan.steps())
+    new_overrides = override_rules.apply_stop(request.overrides)
+    killed = _change_one_off_tasks(
+        ledger, plan.name, lambda task: marked_for_restart(task, _STOP_CAUSE)
+    )
+    is_at_start = all(step.status is PlanStatus.PENDING for step in plan.steps())
     if request.overrides.interrupted and is_at_start and not killed:
-        return Outcome.DONE, request.no_effect_message()
-    ledger.put_orders(new_overrides)
+        return CommandOutcome.DONE, request.no_effect_message()
+    ledger.put_plan_overrides(new_overrides)
     message = f"{request.description} was stopped. The next start begins at its first step"
     if killed:
         message += f". {', '.join(killed)} {'is' if len(killed) == 1 else 'are'} being stopped"
-    return Outcome.DONE, message
+    return CommandOutcome.DONE, message
 
 
 def _change_one_off_tasks(
@@ -291,7 +295,7 @@ def _change_one_off_tasks(
     for pod in list(ledger.pods.values()):
         changed_pod = pod
         for task in pod.tasks:
-            launching_plan, _, _ = task.run.rpartition("/")  # the format is PLAN/NUMBER
+            launching_plan, _, _ = task.plan_run.rpartition("/")  # the format is PLAN/NUMBER
             if launching_plan != plan_name or not ledger.spec_of(pod).ends(task.name):
                 continue
             changed_pod = changed_pod.with_task(change(task))
@@ -304,7 +308,7 @@ def _change_one_off_tasks(
 
 def _without_backoff(task: Task) -> Task:
     """Return the task with its failures reset, so that it is launched again immediately."""
-    return replace(task, failures=0, not_before=0.0)
+    return replace(task, failure_count=0, backoff_ends_at=0.0)
 
 
 # -- the parameters of `plan start` -------------------------------------------------------------
@@ -332,7 +336,7 @@ def _check_parameters(service: ServiceSpec, command: StartPlan) -> Collection[st
     """
     plan_name = command.target
     for name in command.parameters:
-        if not PARAMETER.fullmatch(name):
+        if not PARAMETER_NAME.fullmatch(name):
             raise Invalid(f"{name!r} is not a valid parameter name: use letters, digits and _")
         refusal = refused_parameter(service, plan_name, name)
         if refusal is not None:
@@ -355,12 +359,12 @@ def _how_to_start_with(plan_name: str, parameter_names: Collection[str]) -> str:
 # -- restart ------------------------------------------------------------------------------------
 
 
-def _restart(ledger: Ledger, request: _PlanRequest) -> tuple[Outcome, str]:
+def _restart(ledger: Ledger, request: _PlanRequest) -> tuple[CommandOutcome, str]:
     """Make the named steps launch their tasks again. In `recovery`, only end their backoff."""
     plan = request.plan
     steps = _steps_to_restart(request)
-    if plan.name == DECOMMISSION or all(step.status is Status.PENDING for step in steps):
-        return Outcome.UNCHANGED, request.no_effect_message()
+    if plan.name == DECOMMISSION or all(step.status is PlanStatus.PENDING for step in steps):
+        return CommandOutcome.UNCHANGED, request.no_effect_message()
 
     # A finished task of `deploy` may have formatted the volume, and would do that again. So it
     # runs again only if the operator names its step.
@@ -375,10 +379,10 @@ def _restart(ledger: Ledger, request: _PlanRequest) -> tuple[Outcome, str]:
         task_names = [name for name in step.tasks if name not in finished]
         _mark_for_relaunch(ledger, step.pod, task_names, is_deploy_plan=plan.name == DEPLOY)
 
-    new_overrides = override_rules.restart(request.overrides, request.phase, request.step)
+    new_overrides = override_rules.apply_restart(request.overrides, request.phase, request.step)
     if plan.name not in BUILT_IN and request.phase is None:
         new_overrides = replace(new_overrides, run=new_overrides.run + 1)
-    ledger.put_orders(new_overrides)
+    ledger.put_plan_overrides(new_overrides)
 
     message = (
         f"{request.description} was restarted: its tasks are launched again, in the plan's order"
@@ -388,7 +392,7 @@ def _restart(ledger: Ledger, request: _PlanRequest) -> tuple[Outcome, str]:
             f". {', '.join(skipped_tasks)} finished before and will not run again on the"
             " existing data; to run one again, restart its step by name"
         )
-    return Outcome.DONE, message
+    return CommandOutcome.DONE, message
 
 
 def _steps_to_restart(request: _PlanRequest) -> list[Step]:
@@ -400,7 +404,7 @@ def _steps_to_restart(request: _PlanRequest) -> list[Step]:
         for step in phase.steps:
             if request.step is not None and step.name != request.step.name:
                 continue
-            if request.plan.name == RECOVERY and step.status is Status.COMPLETE:
+            if request.plan.name == RECOVERY and step.status is PlanStatus.COMPLETE:
                 continue
             steps.append(step)
     return steps
@@ -412,9 +416,9 @@ def _finished_on_present_data(ledger: Ledger, step: Step) -> set[str]:
     if pod is None or not ledger.service.pod(pod.type).keeps_data:
         return set()
     in_state_finished = {task.name for task in pod.tasks if task.state is TaskState.FINISHED}
-    reached_their_goal = ledger.configs.finished(pod).keys()
+    reached_their_goal = ledger.configs.finished_tasks(pod).keys()
     # Some tasks count as done without a launch of their own, as after a replacement.
-    counted_as_done = pod.spared
+    counted_as_done = pod.tasks_counted_as_done
     return {*counted_as_done, *(in_state_finished & reached_their_goal)} & set(step.tasks)
 
 
@@ -438,12 +442,22 @@ def _mark_for_relaunch(
     tasks = []
     for task in pod.tasks:
         if task.name in task_names:
-            task = replace(task, run=RESTART, reached=None, failures=0, not_before=0.0)
+            task = replace(
+                task,
+                plan_run=RESTART_RUN,
+                goal_reached_under=None,
+                failure_count=0,
+                backoff_ends_at=0.0,
+            )
         tasks.append(task)
     changed_pod = replace(pod, tasks=tuple(tasks))
     if is_deploy_plan:
         still_counted_as_done = {
-            name: config_id for name, config_id in pod.spared.items() if name not in task_names
+            name: config_id
+            for name, config_id in pod.tasks_counted_as_done.items()
+            if name not in task_names
         }
-        changed_pod = replace(changed_pod, deployed=None, spared=still_counted_as_done)
+        changed_pod = replace(
+            changed_pod, deployed_config_id=None, tasks_counted_as_done=still_counted_as_done
+        )
     ledger.put_pod(changed_pod)

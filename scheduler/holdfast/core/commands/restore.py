@@ -11,14 +11,19 @@ refused at its deadline `until`, because a restore must not begin after the oper
 
 from collections.abc import Callable
 
-from holdfast.core.backups.changed_secrets import secret_notes
+from holdfast.core.backups.changed_secrets import changed_secret_warnings
 from holdfast.core.backups.restore import restore_all, restore_pod
-from holdfast.core.backups.restore_order import UNCHECKED_TIME, Restore, RestoreOrders, Waits
+from holdfast.core.backups.restore_checks import (
+    UNCHECKED_TIME_WARNING,
+    PlannedRestore,
+    RestoreChecker,
+    RestoreCheckPending,
+)
 from holdfast.core.commands.stop_checks import StopChecks
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.disruption.stop_rules import FORCE_SKIPS, Action, Rule
-from holdfast.core.errors import CannotRestore, CommandDeferred, Conflict, NotYet
-from holdfast.core.orders import AskRestoreTimes, RestorePod
+from holdfast.core.disruption.stop_rules import FORCE_SKIPS, StopAction, StopRule
+from holdfast.core.errors import CannotRestore, CommandDeferred, Conflict, NotYetPossible
+from holdfast.core.operator_commands import AskRestoreTimes, RestorePod
 from holdfast.core.records.ledger import Ledger
 
 
@@ -28,7 +33,7 @@ class RestoreCommands:
     def __init__(
         self,
         ledger: Ledger,
-        restore_checks: RestoreOrders,
+        restore_checks: RestoreChecker,
         stop_checks: StopChecks,
         gate: Gate,
         new_id: Callable[[], str],
@@ -51,24 +56,24 @@ class RestoreCommands:
         Raises CommandRefused, or CommandDeferred while a check is still running.
         """
         # The previous attempt may have protected the backups from deletion. Start without that.
-        self._restore_checks.release(command)
+        self._restore_checks.unprotect_backups(command)
         try:
-            restore = self._restore_checks.chosen(command, now)
+            restore = self._restore_checks.choose_backups(command, now)
             remarks = self._check_restore(command, restore, now)
             if now >= command.until:
-                raise Waits("the scheduler has not decided in time")
+                raise RestoreCheckPending("the scheduler has not decided in time")
         except CannotRestore as refusal:
             raise Conflict(f"Nothing was changed: {refusal}.") from None
-        except Waits as pending:
+        except RestoreCheckPending as pending:
             # Protect the backups until the next attempt, or until the operator repeats the command.
-            self._restore_checks.hold(command, restore, now)
+            self._restore_checks.protect_backups(command, restore, now)
             if now < command.until:
                 raise CommandDeferred from None
             text = f"Nothing was changed, and the restore will not begin by itself: {pending}."
-            raise NotYet(f"{text} Repeat the command.", str(pending)) from None
+            raise NotYetPossible(f"{text} Repeat the command.", str(pending)) from None
 
         message = self._begin_restore(command, restore, now)
-        return ". ".join((message, *restore.choice.notes, *remarks, *self._warnings(restore)))
+        return ". ".join((message, *restore.choice.warnings, *remarks, *self._warnings(restore)))
 
     def restore_times(self, command: AskRestoreTimes, now: float) -> str:
         """Return to which points in time the backup can be restored.
@@ -76,58 +81,68 @@ class RestoreCommands:
         Raises CommandRefused, or CommandDeferred while the check on the agent is still running.
         """
         try:
-            return self._restore_checks.times(command, now)
-        except Waits as pending:
+            return self._restore_checks.describe_restore_times(command, now)
+        except RestoreCheckPending as pending:
             if now < command.until:
                 raise CommandDeferred from None
-            raise NotYet(f"No answer yet: {pending}. Repeat the command.", str(pending)) from None
+            raise NotYetPossible(
+                f"No answer yet: {pending}. Repeat the command.", str(pending)
+            ) from None
 
-    def _check_restore(self, command: RestorePod, restore: Restore, now: float) -> list[str]:
+    def _check_restore(self, command: RestorePod, restore: PlannedRestore, now: float) -> list[str]:
         """Check that the restore may begin, and return remarks for the reply.
 
         Raises CommandRefused, or the exception for a check that has no result yet.
         """
-        action = Action.RESTORE_ALL if restore.together else Action.RESTORE
+        action = StopAction.RESTORE_ALL if restore.together else StopAction.RESTORE
         if not command.force and not self._stop_checks.are_task_states_current(now):
-            raise Waits("Mesos has not reported the state of all tasks yet")
+            raise RestoreCheckPending("Mesos has not reported the state of all tasks yet")
 
         # An instance that is being restored already serves no clients, so stopping it is harmless.
         pods = self._ledger.pods
-        repeats_a_restore = all(name in pods and pods[name].source for name in restore.names)
+        repeats_a_restore = all(
+            name in pods and pods[name].restore_source for name in restore.names
+        )
         skipped_rules = FORCE_SKIPS if command.force or repeats_a_restore else frozenset()
 
         # The service's own disruption check comes last, after the slow check of the backup.
         for name in restore.names:
-            self._stop_checks.require_stop_allowed(action, name, now, {*skipped_rules, Rule.CHECK})
+            self._stop_checks.require_stop_allowed(
+                action, name, now, {*skipped_rules, StopRule.CHECK}
+            )
         if command.force:
-            return [UNCHECKED_TIME] if restore.choice.time else []
-        remarks = self._restore_checks.look(command, restore, now)
+            return [UNCHECKED_TIME_WARNING] if restore.choice.time else []
+        remarks = self._restore_checks.check_feasible(command, restore, now)
         first_name = restore.names[0]
         try:
             self._stop_checks.require_stop_allowed(action, first_name, now, skipped_rules)
         except CommandDeferred:
-            raise Waits(f"the disruption check of {first_name} has not answered") from None
+            raise RestoreCheckPending(
+                f"the disruption check of {first_name} has not answered"
+            ) from None
         return remarks
 
-    def _begin_restore(self, command: RestorePod, restore: Restore, now: float) -> str:
+    def _begin_restore(self, command: RestorePod, restore: PlannedRestore, now: float) -> str:
         """Change the records so that the instances restart from their backups. Return a message."""
         ledger = self._ledger
-        self._restore_checks.accept(command, restore, now)
+        self._restore_checks.on_accepted(command, restore, now)
         if restore.together:
             message = restore_all(ledger, command.all, restore.sources, self._new_id, now)
         else:
             ((name, backup_source),) = restore.sources.items()
             message = restore_pod(ledger, ledger.pods[name], backup_source, self._new_id, now)
-            self._gate.checks.done(name)  # earlier answers of the disruption check no longer count
+            self._gate.disruption_checks.on_stop(
+                name
+            )  # earlier answers of the disruption check no longer count
             message += self._stop_checks.remark_on_writers(name)
         self._request_all_offers(now)
         return message
 
-    def _warnings(self, restore: Restore) -> list[str]:
+    def _warnings(self, restore: PlannedRestore) -> list[str]:
         """Return sentences on secrets that changed since the backups, and on paused instances."""
         ledger = self._ledger
         backups = restore.choice.backups.values()
-        warnings = list(secret_notes(ledger.service, backups, self._gate.shortage))
+        warnings = list(changed_secret_warnings(ledger.service, backups, self._gate.shortage))
         for name in restore.names:
             if name in ledger.paused:
                 warnings.append(

@@ -7,11 +7,11 @@ ZooKeeper after the step, before the operator gets the reply.
 from holdfast.core.errors import Conflict, Invalid
 from holdfast.core.records.ledger import Ledger
 
-FILE_BYTES = 1024
+MAX_FILE_BYTES = 1024
 """The largest size of a stored file, as in dcos-commons' StateQueries. The files are meant for
 small markers, not for data."""
 
-FILES = 100
+MAX_FILE_COUNT = 100
 """The largest number of stored files of one service, so that they cannot fill ZooKeeper."""
 
 
@@ -21,10 +21,12 @@ def store_file(ledger: Ledger, name: str, content: str) -> str:
     Raises CommandRefused if the file is too large, or if there are too many files.
     """
     size = len(content.encode())
-    if size > FILE_BYTES:
-        raise Invalid(f"{name} has {size} bytes; at most {FILE_BYTES} are allowed")
-    if name not in ledger.files and len(ledger.files) >= FILES:
-        raise Conflict(f"there are already {FILES} files, the maximum; {name} was not stored")
+    if size > MAX_FILE_BYTES:
+        raise Invalid(f"{name} has {size} bytes; at most {MAX_FILE_BYTES} are allowed")
+    if name not in ledger.files and len(ledger.files) >= MAX_FILE_COUNT:
+        raise Conflict(
+            f"there are already {MAX_FILE_COUNT} files, the maximum; {name} was not stored"
+        )
     ledger.put_file(name, content)
     return f"{name} was stored, {size} bytes"
 
@@ -35,5 +37,5 @@ def confirm_write_access(ledger: Ledger) -> str:
     There is no cache to refresh, because only the leading scheduler writes the records, and it has
     them all in memory. The write succeeds only while this scheduler still leads.
     """
-    ledger.touch()
+    ledger.force_write()
     return "Received cmd: refresh. This scheduler alone writes the records, and has them all"

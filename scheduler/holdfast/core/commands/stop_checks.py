@@ -13,34 +13,44 @@ from collections.abc import Callable, Container, Sequence
 from math import ceil
 
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.disruption.stop_rules import CAN_START, Action, Rule, StopRequest
+from holdfast.core.disruption.stop_rules import CAN_START, StopAction, StopRequest, StopRule
 from holdfast.core.errors import CommandDeferred, Conflict
-from holdfast.core.instances.replace import ORDERED
+from holdfast.core.instances.replace import BY_COMMAND
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
+from holdfast.core.records.external_writers import (
+    PossibleWriter,
+    blocked_start_message,
+    unreachable_writers,
+)
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.writers import Writer, unreachable_writers, what_to_do
 from holdfast.core.tasks.readiness import Readiness
 
 _REFUSAL_BY_RULE = {
     **dict.fromkeys(CAN_START, "{name} was not stopped, because it could not start again: {why}"),
-    Rule.GUARDRAILS: "{name} was left as it is: {why}. Nothing was changed",
-    Rule.ACTIVE: "{name} was not stopped, because it could not start again: {why}. To stop it all"
-    " the same, repeat the command with --force",
-    Rule.STORAGE: "{name} was left as it is, because it could not start again: {why}. To go on all"
-    " the same, repeat the command with --force",
-    Rule.SUPPORTED: "{name} was not stopped: {why}. First undo the update with `holdfast update"
+    StopRule.GUARDRAILS: "{name} was left as it is: {why}. Nothing was changed",
+    StopRule.ACTIVE: (
+        "{name} was not stopped, because it could not start again: {why}. To stop it all"
+        " the same, repeat the command with --force"
+    ),
+    StopRule.STORAGE: (
+        "{name} was left as it is, because it could not start again: {why}. To go on all"
+        " the same, repeat the command with --force"
+    ),
+    StopRule.SUPPORTED: "{name} was not stopped: {why}. First undo the update with `holdfast update"
     " rollback`. If another agent can run it, repeat the command with --force.",
-    Rule.IMAGE: "{name} was not stopped: {why}. To try the image on this instance, repeat the"
+    StopRule.IMAGE: "{name} was not stopped: {why}. To try the image on this instance, repeat the"
     " command with --force",
-    Rule.STOPPABLE: "{name} was left as it is: {why}. To go on all the same, repeat the command"
+    StopRule.STOPPABLE: "{name} was left as it is: {why}. To go on all the same, repeat the command"
     " with --force",
-    Rule.BUDGET: "{why}. Nothing was changed. Wait until it is up{wait}, or repeat the command"
+    StopRule.BUDGET: "{why}. Nothing was changed. Wait until it is up{wait}, or repeat the command"
     " with --force",
-    Rule.READY: "{why}. Nothing was changed. `holdfast status` tells why. Repair or restart that"
-    " instance first, or repeat the command with --force",
-    Rule.ACTIVITY: "{name} was not stopped, because {why}. Repeat the command when that has"
+    StopRule.READY: (
+        "{why}. Nothing was changed. `holdfast status` tells why. Repair or restart that"
+        " instance first, or repeat the command with --force"
+    ),
+    StopRule.ACTIVITY: "{name} was not stopped, because {why}. Repeat the command when that has"
     " ended, or now with --force",
-    Rule.CHECK: "the disruption check of {name} does not allow stopping it: {why}. Nothing was"
+    StopRule.CHECK: "the disruption check of {name} does not allow stopping it: {why}. Nothing was"
     " changed. Repeat the command later, or now with --force",
 }
 """The reply for each rule that can forbid a stop. `name` is the instance, `why` is the gate's
@@ -68,10 +78,10 @@ class StopChecks:
 
     def require_stop_allowed(
         self,
-        action: Action,
+        action: StopAction,
         name: str,
         now: float,
-        skipped_rules: Container[Rule] = (),
+        skipped_rules: Container[StopRule] = (),
         task_names: Sequence[str] | None = None,
     ) -> None:
         """Return if the gate lets the tasks of the instance `name` stop. Otherwise raise Conflict.
@@ -84,20 +94,22 @@ class StopChecks:
             return  # nothing would stop, and the command itself reports the unknown name
         if task_names is None:
             task_names = [task.name for task in pod.tasks if not task.dead]
-        request = StopRequest(action, pod, task_names, ORDERED, skipped_rules)
-        denial = self._gate.denial(request, now)
+        request = StopRequest(action, pod, task_names, BY_COMMAND, skipped_rules)
+        denial = self._gate.check_stop(request, now)
         if denial is None:
             return
 
         reason = denial.reason.text
-        if denial.rule is Rule.CHECK:
+        if denial.rule is StopRule.CHECK:
             # Only a refusal has a time at which the check will be asked again.
             check_has_answered = denial.reason.until is not None
             if not check_has_answered:
                 raise CommandDeferred
             # Drop the remembered refusal, so that a repeated command asks the check immediately.
-            reason = self._gate.checks.forget(name, action.value.kind, ORDERED.code)
-        wait = self._estimate_wait(pod.type, now) if denial.rule is Rule.BUDGET else ""
+            reason = self._gate.disruption_checks.forget_answers(
+                name, action.value.kind, BY_COMMAND.code
+            )
+        wait = self._estimate_wait(pod.type, now) if denial.rule is StopRule.BUDGET else ""
         template = _REFUSAL_BY_RULE.get(denial.rule, _DEFAULT_REFUSAL)
         raise Conflict(template.format(name=name, why=reason, wait=wait))
 
@@ -107,14 +119,14 @@ class StopChecks:
         The time is known only if all instances that count as down are serving again, and merely
         have to stay ready for `min-ready-secs`.
         """
-        is_serving_by_name = self._gate.down.current(pod_type)
+        is_serving_by_name = self._gate.down.current_of_type(pod_type)
         readiness = Readiness(self._ledger)
         available_times = []
         for name in is_serving_by_name:
             pod = self._ledger.pods[name]
             for task in pod.servers:
-                if task.proving is not None:  # its `min-ready-secs` are running
-                    available_times.append(readiness.due(pod, task))
+                if task.min_ready_since is not None:  # its `min-ready-secs` are running
+                    available_times.append(readiness.wait_ends_at(pod, task))
         if not available_times or not all(is_serving_by_name.values()):
             return ""
         seconds = max(ceil(max(available_times) - now), 1)
@@ -124,24 +136,26 @@ class StopChecks:
         """Return whether Mesos has reported the state of all tasks, with no update left unread."""
         # Commands run before the gate's flag is updated with the events of this step. So the
         # current state is checked, too.
-        return self._gate.reconciled and not self._gate.news.is_missing(now)
+        return self._gate.is_reconciled and not self._gate.freshness.is_stale(now)
 
-    def writers(self, name: str) -> list[Writer]:
+    def writers(self, name: str) -> list[PossibleWriter]:
         """Return the unreachable tasks that may write to the external volumes of the instance."""
         _, _, index = name.rpartition("-")
         if not index.isdecimal():
             return []  # this is no instance's name, which the command itself reports
-        return unreachable_writers(self._ledger, name, self._unreachable_agents.away)
+        return unreachable_writers(self._ledger, name, self._unreachable_agents.unreachable_since)
 
     def remark_on_writers(self, name: str) -> str:
         """Return a sentence to append to the reply if writers delay the instance's start, or ""."""
         writers = self.writers(name)
         if not writers:
             return ""
-        return f". {name} waits: {what_to_do(self._ledger, name, writers)}"
+        return f". {name} waits: {blocked_start_message(self._ledger, name, writers)}"
 
     def after_leaving_agent(self, name: str, now: float) -> str:
         """Finish a command that took the instance off its agent. Return `remark_on_writers`."""
-        self._gate.checks.done(name)  # earlier answers of the disruption check no longer count
+        self._gate.disruption_checks.on_stop(
+            name
+        )  # earlier answers of the disruption check no longer count
         self._request_all_offers(now)
         return self.remark_on_writers(name)

@@ -19,8 +19,8 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from holdfast.core.commands.plans import carry_out_plan_command, check_start
-from holdfast.core.errors import Conflict, Outcome
-from holdfast.core.orders import (
+from holdfast.core.errors import CommandOutcome, Conflict
+from holdfast.core.operator_commands import (
     ContinuePlan,
     ForceCompletePlan,
     InterruptPlan,
@@ -30,16 +30,16 @@ from holdfast.core.orders import (
     StopPlan,
 )
 from holdfast.core.plans.derive import DEPLOY
+from holdfast.core.records.backup_runs import Suspension
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.plan import Plan, Status
-from holdfast.core.records.runs import Suspension
+from holdfast.core.records.plan import Plan, PlanStatus
 from holdfast.core.records.triggers import PlanRun, RunState, Trigger
 from holdfast.core.triggers import runs
 
 
 def carry_out_triggered_plan_command(
     ledger: Ledger, plans: Mapping[str, Plan], command: PlanCommand, now: float
-) -> tuple[Outcome, str]:
+) -> tuple[CommandOutcome, str]:
     """Carry out a command on a plan with triggers. Return the outcome and the message of the reply.
 
     `plans` has the service's plans by name. Raises CommandRefused.
@@ -47,7 +47,7 @@ def carry_out_triggered_plan_command(
     name = command.target
     plan = plans[name]
     _close_run_if_complete(ledger, plan, name, now)
-    outcome = Outcome.DONE
+    outcome = CommandOutcome.DONE
     match command:
         case StartPlan():
             message = _start(ledger, plans, plan, command, now)
@@ -64,7 +64,7 @@ def carry_out_triggered_plan_command(
         case _:
             outcome, message = carry_out_plan_command(ledger, plans, command, now)
 
-    suspension = ledger.triggers[name].suspended
+    suspension = ledger.trigger_records[name].suspended
     if suspension is not None:
         or_start = " or start a run" if suspension is Suspension.STOP else ""
         message += (
@@ -79,10 +79,10 @@ def _close_run_if_complete(ledger: Ledger, plan: Plan, name: str, now: float) ->
     The run's last task may have ended in this very step of the core. Commands come before the code
     that usually ends the run, and must not see the run as active.
     """
-    if _active_run(ledger, name) is None or plan.status is not Status.COMPLETE:
+    if _active_run(ledger, name) is None or plan.status is not PlanStatus.COMPLETE:
         return
     all_steps = frozenset((phase.name, step.name) for phase in plan.phases for step in phase.steps)
-    ledger.put_orders(replace(ledger.orders[name], done=all_steps))
+    ledger.put_plan_overrides(replace(ledger.plan_overrides[name], done=all_steps))
     runs.complete_run(ledger, name, now)
 
 
@@ -107,7 +107,7 @@ def _start(
             message = f"{name} goes on with run {run.number}, also during updates and failures"
         still_counts = run.whole and not command.parameters
         run = replace(run, trigger=Trigger.OPERATOR, whole=still_counts)
-        ledger.put_triggers(replace(ledger.triggers[name], run=run))
+        ledger.put_triggers(replace(ledger.trigger_records[name], run=run))
     _end_suspension_by_stop(ledger, name)
     if not run.whole:
         message = f"{message}. This run does not count for its triggers"
@@ -125,91 +125,93 @@ def _stop(ledger: Ledger, plans: Mapping[str, Plan], command: StopPlan, now: flo
         _set_paused(ledger, name, False)
         _, message = carry_out_plan_command(ledger, plans, command, now)
         stopped_run = replace(run, state=RunState.STOPPED, ended=now)
-        ledger.put_triggers(replace(ledger.triggers[name], run=stopped_run))
+        ledger.put_triggers(replace(ledger.trigger_records[name], run=stopped_run))
     # A suspension by `plan pause` stays, because `plan start` must not end it.
-    _suspend_triggers(ledger, name, ledger.triggers[name].suspended or Suspension.STOP, now)
+    _suspend_triggers(ledger, name, ledger.trigger_records[name].suspended or Suspension.STOP, now)
     return message
 
 
-def _pause(ledger: Ledger, name: str, now: float) -> tuple[Outcome, str]:
+def _pause(ledger: Ledger, name: str, now: float) -> tuple[CommandOutcome, str]:
     """Suspend the triggers, and pause the active run, if any."""
-    is_running = _active_run(ledger, name) is not None and not ledger.orders[name].interrupted
-    if ledger.triggers[name].suspended is Suspension.PAUSE and not is_running:
-        return Outcome.UNCHANGED, f"{name} is paused already; nothing was changed"
+    is_running = (
+        _active_run(ledger, name) is not None and not ledger.plan_overrides[name].interrupted
+    )
+    if ledger.trigger_records[name].suspended is Suspension.PAUSE and not is_running:
+        return CommandOutcome.UNCHANGED, f"{name} is paused already; nothing was changed"
     _suspend_triggers(ledger, name, Suspension.PAUSE, now)
     if not is_running:
-        return Outcome.DONE, f"{name} was paused"
+        return CommandOutcome.DONE, f"{name} was paused"
     _set_paused(ledger, name, True)
-    return Outcome.DONE, f"{name} was paused: it starts no new steps; running ones finish"
+    return CommandOutcome.DONE, f"{name} was paused: it starts no new steps; running ones finish"
 
 
 def _resume(
     ledger: Ledger, plans: Mapping[str, Plan], command: ContinuePlan, now: float
-) -> tuple[Outcome, str]:
+) -> tuple[CommandOutcome, str]:
     """End the suspension of the triggers, and resume the active run, if any."""
     name = command.target
     has_active_run = _active_run(ledger, name) is not None
-    if ledger.triggers[name].suspended is None:
+    if ledger.trigger_records[name].suspended is None:
         if has_active_run:
             return carry_out_plan_command(ledger, plans, command, now)
         hint = f"To run it now, type `holdfast plan start {name}`"
-        return Outcome.UNCHANGED, f"{name} is not paused; nothing was changed. {hint}"
+        return CommandOutcome.UNCHANGED, f"{name} is not paused; nothing was changed. {hint}"
     _end_suspension(ledger, name)
     if has_active_run:
         _set_paused(ledger, name, False)
-    return Outcome.DONE, f"{name} was resumed, and starts by itself again"
+    return CommandOutcome.DONE, f"{name} was resumed, and starts by itself again"
 
 
 def _restart(
     ledger: Ledger, plans: Mapping[str, Plan], command: RestartPlan, now: float
-) -> tuple[Outcome, str]:
+) -> tuple[CommandOutcome, str]:
     """Restart the plan, a phase or a step, and record the run that this begins."""
     name = command.target
     outcome, message = carry_out_plan_command(ledger, plans, command, now)
-    if outcome is not Outcome.DONE:
+    if outcome is not CommandOutcome.DONE:
         return outcome, message
-    overrides = ledger.orders[name]
+    overrides = ledger.plan_overrides[name]
     if command.phase is None:
         # A restart of the entire plan is a new run.
-        ledger.put_orders(replace(overrides, started=now))
-        runs.note_run(ledger, name, Trigger.OPERATOR, _is_deployed(plans), now)
+        ledger.put_plan_overrides(replace(overrides, started=now))
+        runs.record_run_start(ledger, name, Trigger.OPERATOR, _is_deployed(plans), now)
         _end_suspension_by_stop(ledger, name)
     elif _active_run(ledger, name) is None:
         # Only a part runs again, so this run does not count for the triggers.
-        ledger.put_orders(replace(overrides, interrupted=False, started=now))
+        ledger.put_plan_overrides(replace(overrides, interrupted=False, started=now))
         partial_run = PlanRun(overrides.run, Trigger.OPERATOR, now, whole=False)
-        ledger.put_triggers(replace(ledger.triggers[name], run=partial_run))
+        ledger.put_triggers(replace(ledger.trigger_records[name], run=partial_run))
     return outcome, message
 
 
 def _active_run(ledger: Ledger, name: str) -> PlanRun | None:
     """Return the plan's run that has begun and not ended, which may be paused. None without one."""
-    return ledger.triggers[name].open
+    return ledger.trigger_records[name].open_run
 
 
 def _is_deployed(plans: Mapping[str, Plan]) -> bool:
     """Return whether all instances run the service's current definition."""
-    return all(step.status is Status.COMPLETE for step in plans[DEPLOY].steps())
+    return all(step.status is PlanStatus.COMPLETE for step in plans[DEPLOY].steps())
 
 
 def _set_paused(ledger: Ledger, name: str, is_paused: bool) -> None:
     """Store in the plan's overrides whether the plan may start new steps."""
-    ledger.put_orders(replace(ledger.orders[name], interrupted=is_paused))
+    ledger.put_plan_overrides(replace(ledger.plan_overrides[name], interrupted=is_paused))
 
 
 def _suspend_triggers(ledger: Ledger, name: str, suspension: Suspension, now: float) -> None:
     """Keep the triggers from starting runs. An earlier suspension keeps its start time."""
-    record = ledger.triggers[name]
+    record = ledger.trigger_records[name]
     suspended_at = record.suspended_at or now
     ledger.put_triggers(replace(record, suspended=suspension, suspended_at=suspended_at))
 
 
 def _end_suspension(ledger: Ledger, name: str) -> None:
     """Let the triggers start runs again."""
-    ledger.put_triggers(replace(ledger.triggers[name], suspended=None, suspended_at=0.0))
+    ledger.put_triggers(replace(ledger.trigger_records[name], suspended=None, suspended_at=0.0))
 
 
 def _end_suspension_by_stop(ledger: Ledger, name: str) -> None:
     """End the suspension if `plan stop` has caused it. A suspension by `plan pause` stays."""
-    if ledger.triggers[name].suspended is Suspension.STOP:
+    if ledger.trigger_records[name].suspended is Suspension.STOP:
         _end_suspension(ledger, name)

@@ -12,13 +12,20 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict
+from holdfast.core.records.external_writers import (
+    PossibleWriter,
+    blocked_start_message,
+    writer_hosts,
+)
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.writers import Writer, hosts_of, what_to_do
 
 
 def require_confirmation(
-    ledger: Ledger, instance: str, writers: Sequence[Writer], confirmed_instances: Collection[str]
+    ledger: Ledger,
+    instance: str,
+    writers: Sequence[PossibleWriter],
+    confirmed_instances: Collection[str],
 ) -> None:
     """Refuse to replace an instance that has writers, unless the operator has confirmed their end.
 
@@ -26,12 +33,13 @@ def require_confirmation(
     """
     if writers and instance not in confirmed_instances:
         raise Conflict(
-            f"{instance} was not replaced: {what_to_do(ledger, instance, writers)} (over HTTP:"
+            f"{instance} was not replaced: {blocked_start_message(ledger, instance, writers)}"
+            " (over HTTP:"
             f" ?stopped={instance}). Nothing was changed",
         )
 
 
-def confirm_stopped(ledger: Ledger, instance: str, writers: Sequence[Writer]) -> str:
+def confirm_stopped(ledger: Ledger, instance: str, writers: Sequence[PossibleWriter]) -> str:
     """Store in the tasks' records that these writers have stopped, and return the reply."""
     for writer in writers:
         if writer.retired is None:
@@ -39,15 +47,15 @@ def confirm_stopped(ledger: Ledger, instance: str, writers: Sequence[Writer]) ->
         else:
             # The instance has left that agent. Its old record is kept as a *retired* reservation.
             retired = ledger.retired[writer.retired]
-            old_pod = _with_tasks_confirmed(retired.former, writer)
-            ledger.put_retired(replace(retired, former=old_pod))
-    hosts = hosts_of(writers)
+            old_pod = _with_tasks_confirmed(retired.former_record, writer)
+            ledger.put_retired(replace(retired, former_record=old_pod))
+    hosts = writer_hosts(writers)
     return (
         f"{instance} no longer waits for the tasks on {hosts}: you confirmed that they have stopped"
     )
 
 
-def _with_tasks_confirmed(pod: Pod, writer: Writer) -> Pod:
+def _with_tasks_confirmed(pod: Pod, writer: PossibleWriter) -> Pod:
     """Return the pod's record with the writer's tasks marked as stopped."""
     tasks = tuple(
         replace(task, confirmed_stopped=True) if task.id in writer.tasks else task

@@ -11,11 +11,15 @@ that are not adopted, so this module reports when such an instance is down.
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from holdfast.core.adoption.status import Progress, progress, stage_summary
-from holdfast.core.adoption.twins import way_out
-from holdfast.core.conditions.codes import INFO, WARNING, Code
-from holdfast.core.conditions.condition import SERVICE, Condition, instance
-from holdfast.core.conditions.data import affecting
+from holdfast.core.adoption.status import (
+    InstanceAdoptionState,
+    adoption_summary_without_twins,
+    instance_adoption_states,
+)
+from holdfast.core.adoption.twins import twin_removal_steps
+from holdfast.core.conditions.codes import INFO, WARNING, ConditionCode
+from holdfast.core.conditions.condition import SERVICE, Condition, instance_subject
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.conditions.instance_state import is_down_and_not_serving
 from holdfast.core.records.adoption import Adoption, OldScheduler
 from holdfast.core.records.pods import Pod
@@ -30,26 +34,28 @@ def of_adoption(view: View) -> Iterator[Condition]:
     adoption = view.adoption
     if adoption is None:
         return
-    instance_states = list(progress(view))
+    instance_states = list(instance_adoption_states(view))
     unadopted = _names_left_to_adopt(view)
-    why_lost_by_name = {name: why for name, why in view.adoption_lost.items() if name in unadopted}
+    why_lost_by_name = {
+        name: why for name, why in view.adoption_lost_volumes.items() if name in unadopted
+    }
     yield _progress_condition(view, adoption, instance_states, unadopted, why_lost_by_name)
     yield from _of_twins(view, adoption)
     for pod, _is_done, state_text in instance_states:
-        if pod.is_foreign and is_down_and_not_serving(view, pod.name):
+        if pod.is_unadopted and is_down_and_not_serving(view, pod.name):
             yield from _of_down_instance(view, adoption, pod, state_text, why_lost_by_name)
 
 
 def _names_left_to_adopt(view: View) -> list[str]:
     """Return the instances that svc.yml asks for, and that Holdfast does not run yet."""
     names = (f"{spec.type}-{index}" for spec, index in view.service.instances())
-    return [name for name in names if name not in view.pods or view.pods[name].is_foreign]
+    return [name for name in names if name not in view.pods or view.pods[name].is_unadopted]
 
 
 def _progress_condition(
     view: View,
     adoption: Adoption,
-    instance_states: Sequence[Progress],
+    instance_states: Sequence[InstanceAdoptionState],
     unadopted: Sequence[str],
     why_lost_by_name: Mapping[str, str],
 ) -> Condition:
@@ -57,16 +63,18 @@ def _progress_condition(
 
     The condition is a warning if the adoption waits for an operator, or has stopped advancing.
     """
-    text, awaited_command = stage_summary(view)  # The command is "" if no operator is needed.
+    text, awaited_command = adoption_summary_without_twins(
+        view
+    )  # The command is "" if no operator is needed.
     change_times = [state.pod.adoption.since for state in instance_states if state.pod.adoption]
-    last_change = max([adoption.since, *change_times]) or view.begun
-    is_stalled = view.at - last_change >= STALLED_SECONDS
+    last_change = max([adoption.since, *change_times]) or view.core_started_at
+    is_stalled = view.taken_at - last_change >= STALLED_SECONDS
     severity = WARNING if awaited_command or is_stalled else INFO
     # If there are twins, the operator should read about them before taking the next step.
-    command = awaited_command if awaited_command and not view.twins else STATUS_COMMAND
+    command = awaited_command if awaited_command and not view.adoption_twins else STATUS_COMMAND
     data = _lost_data_sentence(why_lost_by_name)
-    return affecting(
-        view, Code.ADOPTING, SERVICE, last_change, text, command, severity, unadopted, data
+    return make_instance_condition(
+        view, ConditionCode.ADOPTING, SERVICE, last_change, text, command, severity, unadopted, data
     )
 
 
@@ -82,10 +90,12 @@ def _of_twins(view: View, adoption: Adoption) -> Iterator[Condition]:
 
     A twin is a second copy of an adopted instance, which the old scheduler has on other volumes.
     """
-    for twin in view.twins:
-        subject = instance(twin.pod) if twin.pod else SERVICE
-        text = f"{twin.description}. {way_out(adoption, view)}"
-        yield affecting(view, Code.ADOPTION_TWIN, subject, twin.since, text, STATUS_COMMAND)
+    for twin in view.adoption_twins:
+        subject = instance_subject(twin.pod) if twin.pod else SERVICE
+        text = f"{twin.description}. {twin_removal_steps(adoption, view)}"
+        yield make_instance_condition(
+            view, ConditionCode.ADOPTION_TWIN, subject, twin.since, text, STATUS_COMMAND
+        )
 
 
 def _of_down_instance(
@@ -97,7 +107,7 @@ def _of_down_instance(
     """
     handover = pod.adoption
     assert handover is not None
-    subject = instance(pod.name)
+    subject = instance_subject(pod.name)
     # The stop is planned if the old scheduler must start the instance after getting it back, or if
     # the instance has no old task that could have failed.
     is_planned = handover.owed or not handover.tasks
@@ -105,16 +115,22 @@ def _of_down_instance(
     if pod.name in why_lost_by_name:
         text = f"{pod.name}: {why_lost_by_name[pod.name]}"
         data = _lost_data_sentence(why_lost_by_name)
-        yield affecting(view, Code.INSTANCE_DOWN, subject, since, text, STATUS_COMMAND, data=data)
+        yield make_instance_condition(
+            view, ConditionCode.INSTANCE_DOWN, subject, since, text, STATUS_COMMAND, data=data
+        )
         return
-    if is_planned and view.at - since < STALLED_SECONDS:
+    if is_planned and view.taken_at - since < STALLED_SECONDS:
         text = f"{pod.name} {state_text}"
-        yield affecting(view, Code.INSTANCE_RESTARTING, subject, since, text, "")
+        yield make_instance_condition(
+            view, ConditionCode.INSTANCE_RESTARTING, subject, since, text, ""
+        )
         return
-    if pod.is_old and not adoption.was_running:
+    if pod.is_run_by_old_scheduler and not adoption.was_running:
         return  # The instance belongs to a suspended app, so it is not expected to run.
     text = f"{pod.name} {state_text}, and {_describe_outage(view, pod, adoption.scheduler)}"
-    yield affecting(view, Code.INSTANCE_DOWN, subject, since, text, STATUS_COMMAND)
+    yield make_instance_condition(
+        view, ConditionCode.INSTANCE_DOWN, subject, since, text, STATUS_COMMAND
+    )
 
 
 def _describe_outage(view: View, pod: Pod, old_scheduler: OldScheduler) -> str:
@@ -123,9 +139,9 @@ def _describe_outage(view: View, pod: Pod, old_scheduler: OldScheduler) -> str:
         f"If the machine is lost for good, turn it off. Then `holdfast pod replace {pod.name}"
         f" --force --confirm {pod.name}:empty` starts the instance with an EMPTY volume"
     )
-    is_being_handed_over = not pod.is_old
+    is_being_handed_over = not pod.is_run_by_old_scheduler
     if is_being_handed_over:
-        return f"is not ready. {view.adoption_waits}. {if_lost}"
+        return f"is not ready. {view.adoption_wait_reason}. {if_lost}"
     if pod.reservation and any(task.uncertain for task in pod.old_tasks):
         return f"its agent {pod.reservation.hostname} cannot be reached. Bring it back. {if_lost}"
     if old_scheduler is OldScheduler.DCOS_COMMONS:

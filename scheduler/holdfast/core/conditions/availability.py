@@ -22,11 +22,16 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from holdfast.core.conditions.checks import waits_for_health_check
-from holdfast.core.conditions.codes import INFO, Code
-from holdfast.core.conditions.condition import About, Condition
+from holdfast.core.conditions.codes import INFO, ConditionCode
+from holdfast.core.conditions.condition import Condition, SubjectType
 from holdfast.core.conditions.instance_state import is_down_and_not_serving, recorded_instances
 from holdfast.core.conditions.name_lists import join_shortened
-from holdfast.core.disruption.outage import Loss, is_needed, loss_with, members
+from holdfast.core.disruption.outage import (
+    LossKind,
+    is_needed_by_clients,
+    with_present_members,
+    worst_loss,
+)
 from holdfast.core.instances.ownership import awaits_adoption, is_deployed_by_adoption
 from holdfast.core.progress.replicated import is_fenced
 from holdfast.core.records.pods import Pod
@@ -36,7 +41,7 @@ from holdfast.core.view import View
 from holdfast.service.model import PodSpec
 
 
-class State(StrEnum):
+class AvailabilityState(StrEnum):
     """How well the clients are served now. The members are sorted from worst to best."""
 
     OUTAGE = "outage"
@@ -53,7 +58,7 @@ class State(StrEnum):
     """All instances serve."""
 
 
-class Next(StrEnum):
+class NextFailureEffect(StrEnum):
     """The effect if the machine with the most instances fails. Sorted from worst to best."""
 
     STOPS_SERVICE = "stops-service"
@@ -71,12 +76,12 @@ class Next(StrEnum):
 
 
 _FORECAST_FORMATS = {
-    Next.STOPS_SERVICE: "; {failure} stops the service",
-    Next.STOPS_WRITES: "; {failure} stops writes",
-    Next.LOSES_QUORUM: "; {failure} loses the quorum",
-    Next.MAY_STOP_WRITES: "; {failure} may stop writes",
-    Next.UNKNOWN: "; {failure} may affect clients",
-    Next.TOLERATED: "; tolerates {failure}",
+    NextFailureEffect.STOPS_SERVICE: "; {failure} stops the service",
+    NextFailureEffect.STOPS_WRITES: "; {failure} stops writes",
+    NextFailureEffect.LOSES_QUORUM: "; {failure} loses the quorum",
+    NextFailureEffect.MAY_STOP_WRITES: "; {failure} may stop writes",
+    NextFailureEffect.UNKNOWN: "; {failure} may affect clients",
+    NextFailureEffect.TOLERATED: "; tolerates {failure}",
 }
 """The end of the line for operators, by the effect of the next failure."""
 
@@ -85,11 +90,11 @@ _FORECAST_FORMATS = {
 class Availability:
     """The availability of a pod type or of a service. `str()` returns the line for operators."""
 
-    state: State
+    state: AvailabilityState
     """How well the clients are served now."""
     reason: str
     """The facts that lead to the state, such as "3 of 3 ready"."""
-    next_failure: Next | None = None
+    next_failure: NextFailureEffect | None = None
     """The effect of the next failure. It is None unless the state is SERVING or DEGRADED."""
     assumes_replicas: bool = False
     """Whether the result is only true if all data has spare replicas. Such a result is false for
@@ -99,38 +104,42 @@ class Availability:
         present = f"{self.state.capitalize()}: {self.reason}"
         forecast = _FORECAST_FORMATS[self.next_failure] if self.next_failure else ""
         assumption = " if all data has spare replicas" if self.assumes_replicas else ""
-        if self.state is State.DEGRADED:
+        if self.state is AvailabilityState.DEGRADED:
             return present + assumption + forecast.format(failure="one more failure")
         return present + forecast.format(failure="one failure") + assumption
 
 
-_VIEW_OUTDATED_CODES = (Code.MESOS_DISCONNECTED, Code.ZOOKEEPER_LOST, Code.SCHEDULER_STALLED)
+_VIEW_OUTDATED_CODES = (
+    ConditionCode.MESOS_DISCONNECTED,
+    ConditionCode.ZOOKEEPER_LOST,
+    ConditionCode.SCHEDULER_STALLED,
+)
 """With one of these conditions, the scheduler does not know the present state of the tasks."""
 
 _DOUBT_CODES = frozenset(
     {
-        Code.CHECKS_UNREPORTED,
-        Code.HEALTH_CHECK_FAILING,
-        Code.ROLE_UNANSWERED,
-        Code.VOLUME_FULL,
-        Code.VOLUME_READ_ONLY,
-        Code.VOLUME_IO_ERROR,
-        Code.VOLUME_VANISHED,
-        Code.VOLUME_MISMATCH,
-        Code.VOLUME_HANGS,
-        Code.VOLUME_MISSING,
-        Code.CLAIM_MISMATCH,
-        Code.STORAGE_UNREACHABLE,
-        Code.STORAGE_REFUSES,
-        Code.STORAGE_INACTIVE,
-        Code.STORAGE_FULL,
+        ConditionCode.CHECKS_UNREPORTED,
+        ConditionCode.HEALTH_CHECK_FAILING,
+        ConditionCode.ROLE_UNANSWERED,
+        ConditionCode.VOLUME_FULL,
+        ConditionCode.VOLUME_READ_ONLY,
+        ConditionCode.VOLUME_IO_ERROR,
+        ConditionCode.VOLUME_VANISHED,
+        ConditionCode.VOLUME_MISMATCH,
+        ConditionCode.VOLUME_HANGS,
+        ConditionCode.VOLUME_MISSING,
+        ConditionCode.CLAIM_MISMATCH,
+        ConditionCode.STORAGE_UNREACHABLE,
+        ConditionCode.STORAGE_REFUSES,
+        ConditionCode.STORAGE_INACTIVE,
+        ConditionCode.STORAGE_FULL,
     }
 )
 """With one of these conditions, an instance is "doubted": it may fail its clients although it
 counts as ready."""
 
 
-def availability(view: View, conditions: Collection[Condition]) -> Availability | None:
+def service_availability(view: View, conditions: Collection[Condition]) -> Availability | None:
     """Return the availability of the service, or None if the service should run no server.
 
     `conditions` are all conditions of the service and of its scheduler.
@@ -141,9 +150,9 @@ def availability(view: View, conditions: Collection[Condition]) -> Availability 
     for condition in conditions:
         if condition.code in _VIEW_OUTDATED_CODES:
             reason = f"the scheduler {condition.code.headline}; tasks may still serve"
-            return Availability(State.UNKNOWN, reason)
-    if view.link.awaits_master:
-        return Availability(State.UNKNOWN, "Mesos has not yet reported which tasks run")
+            return Availability(AvailabilityState.UNKNOWN, reason)
+    if view.mesos_link.awaits_master:
+        return Availability(AvailabilityState.UNKNOWN, "Mesos has not yet reported which tasks run")
 
     doubts = _doubted_instances(view, conditions)
     results = [_assess_pod_type(view, spec, doubts, show_type=len(specs) > 1) for spec in specs]
@@ -153,10 +162,13 @@ def availability(view: View, conditions: Collection[Condition]) -> Availability 
 
     # The next failure can hit any pod type, so the worst forecast of all pod types counts.
     forecasts = {result.next_failure for result in results}
-    worst_forecast = next(forecast for forecast in Next if forecast in forecasts)
+    worst_forecast = next(forecast for forecast in NextFailureEffect if forecast in forecasts)
     assumes_replicas = False
     for spec, result in zip(specs, results, strict=True):
-        counts_on_spares = result.state is State.DEGRADED or worst_forecast is Next.TOLERATED
+        counts_on_spares = (
+            result.state is AvailabilityState.DEGRADED
+            or worst_forecast is NextFailureEffect.TOLERATED
+        )
         if counts_on_spares and _may_be_sharded(view, spec):
             assumes_replicas = True
     return replace(worst, next_failure=worst_forecast, assumes_replicas=assumes_replicas)
@@ -164,7 +176,9 @@ def availability(view: View, conditions: Collection[Condition]) -> Availability 
 
 def _worst_first(result: Availability) -> tuple[int, int]:
     """Return the sort key that puts the worst state first, and then the worst forecast."""
-    return list(State).index(result.state), [None, *Next].index(result.next_failure)
+    return list(AvailabilityState).index(result.state), [None, *NextFailureEffect].index(
+        result.next_failure
+    )
 
 
 def _pod_types_that_serve_clients(view: View) -> Iterator[PodSpec]:
@@ -173,30 +187,30 @@ def _pod_types_that_serve_clients(view: View) -> Iterator[PodSpec]:
     Pod types of tools, and pod types in which the deployment starts no server, are left out.
     """
     service = view.service
-    last_deployed = view.configs.get(view.deployed or "")
+    last_deployed = view.configs.get(view.deployed_config_id or "")
     for target_spec in service.pods:
-        spec = members(target_spec, last_deployed, view.pods)
-        if not is_needed(service, spec):
+        spec = with_present_members(target_spec, last_deployed, view.pods)
+        if not is_needed_by_clients(service, spec):
             continue
         tasks_by_instance = (planned_tasks(service, spec.type, i) for i in range(spec.count))
         if any(spec.vital_tasks.intersection(tasks) for tasks in tasks_by_instance):
             yield spec
 
 
-def _doubted_instances(view: View, conditions: Collection[Condition]) -> dict[str, Code]:
+def _doubted_instances(view: View, conditions: Collection[Condition]) -> dict[str, ConditionCode]:
     """Return the names of the instances whose readiness proves nothing, each with the reason."""
     # Mesos reports nothing about these instances, or their executor has missed its report.
-    unconfirmed = (*view.link.silent, *view.upkeep.overdue)
-    doubts = dict.fromkeys(unconfirmed, Code.TASKS_UNCONFIRMED)
+    unconfirmed = (*view.mesos_link.silent_instances, *view.maintenance.overdue_reports)
+    doubts = dict.fromkeys(unconfirmed, ConditionCode.TASKS_UNCONFIRMED)
     for condition in conditions:
         if condition.code not in _DOUBT_CODES:
             continue
-        if condition.severity <= INFO and condition.code is not Code.ROLE_UNANSWERED:
+        if condition.severity <= INFO and condition.code is not ConditionCode.ROLE_UNANSWERED:
             continue
         names: Iterable[str] = condition.instances
-        if condition.subject.about is About.STORAGE:
+        if condition.subject.about is SubjectType.STORAGE:
             # The condition of a Ceph storage names no instances.
-            names = (name for name, pod in view.pods.items() if pod.replicated)
+            names = (name for name, pod in view.pods.items() if pod.replicated_volume_ids)
         for name in names:
             doubts[name] = condition.code
     return doubts
@@ -204,7 +218,7 @@ def _doubted_instances(view: View, conditions: Collection[Condition]) -> dict[st
 
 def _is_ready(view: View, spec: PodSpec, pod: Pod) -> bool:
     """Return whether a server of the instance runs, and has passed its checks."""
-    if is_down_and_not_serving(view, pod.name) or pod.name in view.upkeep.unready:
+    if is_down_and_not_serving(view, pod.name) or pod.name in view.maintenance.unready:
         return False
     if not any(task.running and _is_vital(view, spec, pod, task) for task in pod.servers):
         return False
@@ -215,11 +229,11 @@ def _is_ready(view: View, spec: PodSpec, pod: Pod) -> bool:
 
 def _is_vital(view: View, spec: PodSpec, pod: Pod, task: Task) -> bool:
     """Return whether the instance needs the task to serve, by `spec` or as it was launched."""
-    return task.name in spec.vital_tasks or task.name in view.launched_as(pod, task).vital_tasks
+    return task.name in spec.vital_tasks or task.name in view.spec_at_launch(pod, task).vital_tasks
 
 
 def _assess_pod_type(
-    view: View, spec: PodSpec, doubts: Mapping[str, Code], show_type: bool
+    view: View, spec: PodSpec, doubts: Mapping[str, ConditionCode], show_type: bool
 ) -> Availability:
     """Return the availability of one pod type, without relying on a doubted instance.
 
@@ -235,14 +249,16 @@ def _assess_pod_type(
     if clients_are_served:
         return _with_doubts_explained(result, doubted, doubts)
 
-    is_first_deployment = view.deployed is None and not view.updating
+    is_first_deployment = view.deployed_config_id is None and not view.updating
     if is_first_deployment and not is_deployed_by_adoption(view):
-        return Availability(State.STARTING, f"{len(ready)} {of_total} ready")
+        return Availability(AvailabilityState.STARTING, f"{len(ready)} {of_total} ready")
     if doubted and _availability_with(view, spec, ready, of_total).state is not result.state:
         reason = f"{join_shortened(doubted)} may not serve ({doubts[doubted[0]]})"
-        return Availability(State.UNKNOWN, reason)
-    if result.state is State.OUTAGE and any(_has_unreachable_task(pod) for pod in pods):
-        return Availability(State.OUTAGE, f"{result.reason}, unless unreachable agents still serve")
+        return Availability(AvailabilityState.UNKNOWN, reason)
+    if result.state is AvailabilityState.OUTAGE and any(_has_unreachable_task(pod) for pod in pods):
+        return Availability(
+            AvailabilityState.OUTAGE, f"{result.reason}, unless unreachable agents still serve"
+        )
     return result
 
 
@@ -251,14 +267,16 @@ def _has_unreachable_task(pod: Pod) -> bool:
 
 
 def _with_doubts_explained(
-    result: Availability, doubted: list[str], doubts: Mapping[str, Code]
+    result: Availability, doubted: list[str], doubts: Mapping[str, ConditionCode]
 ) -> Availability:
     """Return the result with a reason that names the doubted instances that appear to be ready.
 
     `holdfast status` counts a doubted instance as ready, unless its tasks are unconfirmed. So the
     lower number in this result needs an explanation.
     """
-    shown_as_ready = [name for name in doubted if doubts[name] is not Code.TASKS_UNCONFIRMED]
+    shown_as_ready = [
+        name for name in doubted if doubts[name] is not ConditionCode.TASKS_UNCONFIRMED
+    ]
     if not shown_as_ready:
         return result
     explanation = f"{join_shortened(shown_as_ready)} in doubt: {doubts[shown_as_ready[0]]}"
@@ -274,24 +292,24 @@ def _availability_with(
     """
     serving_count = len(serving)
     share = f"{serving_count} {of_total}"
-    present_effect = _effect(view, spec, serving_count)
-    if present_effect is Next.STOPS_SERVICE:
-        return Availability(State.OUTAGE, f"{share} ready")
-    if spec.lost_majority and loss_with(spec, serving_count) is Loss.MAJORITY:
-        return Availability(State.OUTAGE, f"no quorum with {share}")
+    present_effect = _effect_if_serving(view, spec, serving_count)
+    if present_effect is NextFailureEffect.STOPS_SERVICE:
+        return Availability(AvailabilityState.OUTAGE, f"{share} ready")
+    if spec.lost_majority and worst_loss(spec, serving_count) is LossKind.MAJORITY:
+        return Availability(AvailabilityState.OUTAGE, f"no quorum with {share}")
     for endpoint in _leader_endpoints(view, spec):
         if problem := _leader_problem(view, endpoint, serving, share):
             return problem
     lacks_instances = serving_count < spec.count
-    if lacks_instances and present_effect is not Next.TOLERATED:
-        return Availability(State.IMPAIRED, f"{share} ready; some requests may fail")
+    if lacks_instances and present_effect is not NextFailureEffect.TOLERATED:
+        return Availability(AvailabilityState.IMPAIRED, f"{share} ready; some requests may fail")
 
-    next_failure = _effect(view, spec, serving_count - _most_on_one_host(view, serving))
+    next_failure = _effect_if_serving(view, spec, serving_count - _most_on_one_host(view, serving))
     if lacks_instances:
-        return Availability(State.DEGRADED, f"serving with {share}", next_failure)
+        return Availability(AvailabilityState.DEGRADED, f"serving with {share}", next_failure)
     has_readiness_check = any(spec.task(name).readiness_check for name in spec.vital_tasks)
     evidence = "ready" if has_readiness_check else "running (no readiness check)"
-    return Availability(State.SERVING, f"{share} {evidence}", next_failure)
+    return Availability(AvailabilityState.SERVING, f"{share} {evidence}", next_failure)
 
 
 def _most_on_one_host(view: View, names: Collection[str]) -> int:
@@ -312,24 +330,30 @@ def _may_be_sharded(view: View, spec: PodSpec) -> bool:
     return spec.keeps_data and spec.min_serving_copies != 0 and not _leader_endpoints(view, spec)
 
 
-def _effect(view: View, spec: PodSpec, serving_count: int) -> Next:
+def _effect_if_serving(view: View, spec: PodSpec, serving_count: int) -> NextFailureEffect:
     """Return the effect on clients, according to svc.yml, if only this many instances serve."""
-    loss = loss_with(spec, serving_count)
-    if loss is Loss.LAST_INSTANCE:
-        return Next.STOPS_SERVICE
-    if loss is Loss.MAJORITY and spec.lost_majority:
-        return Next.STOPS_WRITES if _leader_endpoints(view, spec) else Next.LOSES_QUORUM
-    if loss is Loss.MAJORITY:
-        return Next.MAY_STOP_WRITES  # A primary may need fewer standbys, and a shard fewer peers.
-    if loss is Loss.COPIES:
-        return Next.UNKNOWN  # Fewer instances serve than `min-serving-copies`.
+    loss = worst_loss(spec, serving_count)
+    if loss is LossKind.LAST_INSTANCE:
+        return NextFailureEffect.STOPS_SERVICE
+    if loss is LossKind.MAJORITY and spec.lost_majority:
+        return (
+            NextFailureEffect.STOPS_WRITES
+            if _leader_endpoints(view, spec)
+            else NextFailureEffect.LOSES_QUORUM
+        )
+    if loss is LossKind.MAJORITY:
+        return (
+            NextFailureEffect.MAY_STOP_WRITES
+        )  # A primary may need fewer standbys, and a shard fewer peers.
+    if loss is LossKind.COPIES:
+        return NextFailureEffect.UNKNOWN  # Fewer instances serve than `min-serving-copies`.
     declares_replication = spec.min_serving_copies is not None or bool(spec.lost_majority)
     if spec.keeps_data and not declares_replication:
-        return Next.UNKNOWN
+        return NextFailureEffect.UNKNOWN
     lost_count = spec.count - serving_count
     if _may_be_sharded(view, spec) and lost_count > max(spec.max_unavailable, 1):
-        return Next.UNKNOWN  # The lost instances may have most copies of one shard.
-    return Next.TOLERATED
+        return NextFailureEffect.UNKNOWN  # The lost instances may have most copies of one shard.
+    return NextFailureEffect.TOLERATED
 
 
 def _leader_problem(
@@ -339,8 +363,10 @@ def _leader_problem(
 
     `share` is a text such as "2 of 3".
     """
-    leader_unknown = Availability(State.UNKNOWN, f"{share} ready, but the leader is not known")
-    role = view.roles.get(endpoint)
+    leader_unknown = Availability(
+        AvailabilityState.UNKNOWN, f"{share} ready, but the leader is not known"
+    )
+    role = view.endpoint_roles.get(endpoint)
     if role is None:
         return leader_unknown
     # These instances say that they lead, but the scheduler sends them no clients.
@@ -349,9 +375,9 @@ def _leader_problem(
         # A serving instance that does not answer the `role` check may be the leader.
         if unconfirmed_leaders or any(name in serving for name in role.silent):
             return leader_unknown
-        return Availability(State.OUTAGE, f"no leader accepts writes ({share} ready)")
+        return Availability(AvailabilityState.OUTAGE, f"no leader accepts writes ({share} ready)")
     if unconfirmed_leaders:
-        return Availability(State.IMPAIRED, "several instances claim to be the leader")
+        return Availability(AvailabilityState.IMPAIRED, "several instances claim to be the leader")
     if role.leader not in serving:
-        return Availability(State.IMPAIRED, f"the leader {role.leader} is not ready")
+        return Availability(AvailabilityState.IMPAIRED, f"the leader {role.leader} is not ready")
     return None

@@ -11,19 +11,19 @@ attempt has failed, a stalled transfer, and an unchecked repository. `summary.py
 
 from collections.abc import Iterator
 
-from holdfast.core.conditions.codes import INFO, WARNING, Code, Severity
-from holdfast.core.conditions.condition import About, Condition, Subject, condition
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.codes import INFO, WARNING, ConditionCode, Severity
+from holdfast.core.conditions.condition import Condition, Subject, SubjectType, make_condition
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.conditions.instance_state import is_down_and_not_serving
 from holdfast.core.conditions.instances import is_stopped_for_running_backup
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.progress.transfers import transfers
-from holdfast.core.records.backups import Finding, FindingKind
-from holdfast.core.records.runs import ResultCode, Run
+from holdfast.core.progress.backup_tasks import backup_tasks_under_way
+from holdfast.core.records.backup_runs import BackupRun, ResultCode
+from holdfast.core.records.backups import BackupFinding, BackupFindingKind
 from holdfast.core.view import View
 from holdfast.service.model import backup_task, trial_plan
 
-UNCHECKED_SECONDS = 3600.0
+REPOSITORY_UNCHECKED_SECONDS = 3600.0
 """A repository that was not checked for this long is a warning. A check runs every ten minutes."""
 
 TRANSFER_STALLED_SECONDS = 600.0
@@ -32,32 +32,32 @@ TRANSFER_STALLED_SECONDS = 600.0
 _RUNS_COMMAND = "holdfast backup runs"
 _LIST_COMMAND = "holdfast backup list"
 
-_RULES = {
-    FindingKind.FAILED: (Code.BACKUP_FAILED, _RUNS_COMMAND),
-    FindingKind.LONG_STOP: (Code.BACKUP_STOP_LONG, "holdfast plan stop {plan}"),
-    FindingKind.LATE: (Code.BACKUP_LATE, "holdfast plan show {plan}"),
-    FindingKind.NO_REPOSITORY: (Code.BACKUP_IMPOSSIBLE, ""),
-    FindingKind.TRIAL_FAILED: (Code.TEST_RESTORE_FAILED, "holdfast backup verify"),
-    FindingKind.TRIAL_LATE: (Code.TEST_RESTORE_LATE, "holdfast plan show {plan}"),
-    FindingKind.AT_RISK: (Code.REPOSITORY_FAILS, _LIST_COMMAND),
-    FindingKind.SUSPENDED: (Code.BACKUP_SUSPENDED, "holdfast plan resume {plan}"),
-    FindingKind.CAVEAT: (Code.BACKUP_DOUBTFUL, _RUNS_COMMAND),
-    FindingKind.NOT_RESTORED: (Code.NOT_RESTORED, _LIST_COMMAND),
-    FindingKind.OTHER_REPOSITORY: (Code.REPOSITORY_FAILS, _LIST_COMMAND),
-    FindingKind.SETTINGS: (Code.REPOSITORY_SETTINGS, _LIST_COMMAND),
-    FindingKind.FILLING: (Code.REPOSITORY_FILLING, _LIST_COMMAND),
+_CODE_AND_COMMAND = {
+    BackupFindingKind.FAILED: (ConditionCode.BACKUP_FAILED, _RUNS_COMMAND),
+    BackupFindingKind.LONG_STOP: (ConditionCode.BACKUP_STOP_LONG, "holdfast plan stop {plan}"),
+    BackupFindingKind.LATE: (ConditionCode.BACKUP_LATE, "holdfast plan show {plan}"),
+    BackupFindingKind.NO_REPOSITORY: (ConditionCode.BACKUP_IMPOSSIBLE, ""),
+    BackupFindingKind.TRIAL_FAILED: (ConditionCode.TEST_RESTORE_FAILED, "holdfast backup verify"),
+    BackupFindingKind.TRIAL_LATE: (ConditionCode.TEST_RESTORE_LATE, "holdfast plan show {plan}"),
+    BackupFindingKind.AT_RISK: (ConditionCode.REPOSITORY_FAILS, _LIST_COMMAND),
+    BackupFindingKind.SUSPENDED: (ConditionCode.BACKUP_SUSPENDED, "holdfast plan resume {plan}"),
+    BackupFindingKind.CAVEAT: (ConditionCode.BACKUP_DOUBTFUL, _RUNS_COMMAND),
+    BackupFindingKind.NOT_RESTORED: (ConditionCode.NOT_RESTORED, _LIST_COMMAND),
+    BackupFindingKind.OTHER_REPOSITORY: (ConditionCode.REPOSITORY_FAILS, _LIST_COMMAND),
+    BackupFindingKind.SETTINGS: (ConditionCode.REPOSITORY_SETTINGS, _LIST_COMMAND),
+    BackupFindingKind.FILLING: (ConditionCode.REPOSITORY_FILLING, _LIST_COMMAND),
 }
 """By the kind of finding, the code of its condition and the format of the command to type. A kind
 that is not listed is only a remark, and gets no condition."""
 
-_FAILURE_KINDS = (FindingKind.FAILED, FindingKind.TRIAL_FAILED)
+_FAILURE_KINDS = (BackupFindingKind.FAILED, BackupFindingKind.TRIAL_FAILED)
 """The findings that report a failed attempt at a backup or at a test restore."""
 
 
 def of_backups(view: View) -> Iterator[Condition]:
     """Yield the conditions of the service's backups, test restores and repositories."""
-    for finding in view.findings:
-        if code_and_command := _RULES.get(finding.kind):
+    for finding in view.backup_findings:
+        if code_and_command := _CODE_AND_COMMAND.get(finding.kind):
             code, command_format = code_and_command
             yield _condition_of_finding(view, finding, code, command_format)
     yield from _of_failed_runs_without_finding(view)
@@ -66,32 +66,36 @@ def of_backups(view: View) -> Iterator[Condition]:
 
 
 def _condition_of_finding(
-    view: View, finding: Finding, code: Code, command_format: str
+    view: View, finding: BackupFinding, code: ConditionCode, command_format: str
 ) -> Condition:
     # The owner is an instance or a pod type. Without a plan, it is the name of a repository.
-    plan_name, owner = finding.of
+    plan_name, owner = finding.subject
     subject = (
-        Subject(About.BACKUP, plan_name, owner) if plan_name else Subject(About.REPOSITORY, owner)
+        Subject(SubjectType.BACKUP, plan_name, owner)
+        if plan_name
+        else Subject(SubjectType.REPOSITORY, owner)
     )
-    if code is Code.BACKUP_FAILED:
+    if code is ConditionCode.BACKUP_FAILED:
         code = _code_of_failed_plan(view, plan_name)
     command = finding.command or command_format.format(plan=plan_name)
     severity = _lowered_severity(view, finding)
-    return affecting(view, code, subject, finding.since, finding.text, command, severity)
+    return make_instance_condition(
+        view, code, subject, finding.since, finding.text, command, severity
+    )
 
 
-def _code_of_failed_plan(view: View, plan_name: str) -> Code:
+def _code_of_failed_plan(view: View, plan_name: str) -> ConditionCode:
     """Return the code for a failure that says nothing against any existing backup."""
     makes_backups = plan_name in view.service.backups  # Otherwise it is the plan of a test restore.
-    return Code.BACKUP_FAILED if makes_backups else Code.TEST_RESTORE_BLOCKED
+    return ConditionCode.BACKUP_FAILED if makes_backups else ConditionCode.TEST_RESTORE_BLOCKED
 
 
-def _lowered_severity(view: View, finding: Finding) -> Severity | None:
+def _lowered_severity(view: View, finding: BackupFinding) -> Severity | None:
     """Return a lower severity for a less urgent failure, or None for the code's severity."""
     if finding.kind not in _FAILURE_KINDS:
         return None
-    plan_name, owner = finding.of
-    if finding.kind is FindingKind.FAILED and _is_down_for_another_reason(view, owner):
+    plan_name, owner = finding.subject
+    if finding.kind is BackupFindingKind.FAILED and _is_down_for_another_reason(view, owner):
         return INFO  # The instance's own condition is the real fault.
     is_stopped_by_operator = any(plan.name == plan_name and plan.interrupted for plan in view.plans)
     return WARNING if is_stopped_by_operator else None
@@ -111,15 +115,15 @@ def _of_failed_runs_without_finding(view: View) -> Iterator[Condition]:
     if not pod_type_by_plan:
         return  # This avoids reading the plans, which are derived on first use.
     reported_plans = {
-        finding.of.plan for finding in view.findings if finding.kind in _FAILURE_KINDS
+        finding.subject.plan for finding in view.backup_findings if finding.kind in _FAILURE_KINDS
     }
     for plan in view.plans:
         if plan.name not in pod_type_by_plan or plan.name in reported_plans:
             continue
         if not plan.errors or plan.interrupted:
             continue
-        last_run = view.runs[plan.name].latest if plan.name in view.runs else None
-        since = (last_run.ended or last_run.began) if last_run else view.begun
+        last_run = view.backup_runs[plan.name].latest if plan.name in view.backup_runs else None
+        since = (last_run.ended or last_run.began) if last_run else view.core_started_at
         code = _code_of_failed_plan(view, plan.name)
         if last_run is not None and _was_only_cancelled(view, plan.name, last_run):
             text = f"{plan.name} is incomplete: {plan.errors[0]}"
@@ -127,8 +131,8 @@ def _of_failed_runs_without_finding(view: View) -> Iterator[Condition]:
         else:
             text = f"{plan.name} has failed: {plan.errors[0]}"
             severity = code.severity
-        subject = Subject(About.BACKUP, plan.name, pod_type_by_plan[plan.name])
-        yield condition(code, subject, since, text, _RUNS_COMMAND, severity)
+        subject = Subject(SubjectType.BACKUP, plan.name, pod_type_by_plan[plan.name])
+        yield make_condition(code, subject, since, text, _RUNS_COMMAND, severity)
 
 
 def _pod_types_by_plan(view: View) -> dict[str, str]:
@@ -139,7 +143,7 @@ def _pod_types_by_plan(view: View) -> dict[str, str]:
     return pod_type_by_plan
 
 
-def _was_only_cancelled(view: View, plan_name: str, run: Run) -> bool:
+def _was_only_cancelled(view: View, plan_name: str, run: BackupRun) -> bool:
     """Return whether the run is incomplete only because an operator has cancelled parts of it."""
     bad_codes = set()
     for (results_plan, name), instance_results in view.results.items():
@@ -154,27 +158,29 @@ def _was_only_cancelled(view: View, plan_name: str, run: Run) -> bool:
 
 def _of_stalled_transfers(view: View) -> Iterator[Condition]:
     """Yield a condition for each running backup or restore that has stopped transferring data."""
-    if not view.progress:
+    if not view.task_progress:
         return  # No task has reported any progress.
-    for transfer in transfers(view):
-        stalled_seconds = transfer.stalled or 0.0
+    for transfer in backup_tasks_under_way(view):
+        stalled_seconds = transfer.stalled_seconds or 0.0
         if not transfer.instance or stalled_seconds < TRANSFER_STALLED_SECONDS:
             continue
-        subject = Subject(About.BACKUP, transfer.plan, transfer.instance)
+        subject = Subject(SubjectType.BACKUP, transfer.plan, transfer.instance)
         command = f"holdfast logs {transfer.instance} {backup_task(transfer.name)}"
-        since = max(transfer.since, view.at - stalled_seconds)
-        yield affecting(view, Code.TRANSFER_STALLED, subject, since, transfer.text, command)
+        since = max(transfer.since, view.taken_at - stalled_seconds)
+        yield make_instance_condition(
+            view, ConditionCode.TRANSFER_STALLED, subject, since, transfer.text, command
+        )
 
 
 def _of_unchecked_repositories(view: View) -> Iterator[Condition]:
     """Yield a condition for each repository if the scheduler's check is pending or overdue."""
-    last_check_at = view.repositories_checked  # 0 before the first check
+    last_check_at = view.repositories_checked_at  # 0 before the first check
     if last_check_at is None:
         return  # The scheduler has no repositories.
-    since = last_check_at or view.begun
-    code = Code.REPOSITORY_UNCHECKED
-    if view.at - since >= UNCHECKED_SECONDS:
-        when = f"for {duration(view.at - since)}. Its log may tell why"
+    since = last_check_at or view.core_started_at
+    code = ConditionCode.REPOSITORY_UNCHECKED
+    if view.taken_at - since >= REPOSITORY_UNCHECKED_SECONDS:
+        when = f"for {duration(view.taken_at - since)}. Its log may tell why"
         severity = code.severity
     elif not last_check_at:
         when = "yet"
@@ -183,5 +189,5 @@ def _of_unchecked_repositories(view: View) -> Iterator[Condition]:
         return
     for name in sorted({backup.repository for _spec, backup in view.service.backups.values()}):
         text = f"the scheduler has not looked at repository {name} {when}"
-        subject = Subject(About.REPOSITORY, name)
-        yield condition(code, subject, since, text, _LIST_COMMAND, severity)
+        subject = Subject(SubjectType.REPOSITORY, name)
+        yield make_condition(code, subject, since, text, _LIST_COMMAND, severity)

@@ -12,9 +12,9 @@ A condition is a fault, or work under way, that operators are shown. `summary.py
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
-from holdfast.core.conditions.codes import INFO, Code
-from holdfast.core.conditions.condition import Condition, instance
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.codes import INFO, ConditionCode
+from holdfast.core.conditions.condition import Condition, instance_subject
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.conditions.plans import STUCK_SECONDS
 from holdfast.core.disruption.disruption_check import DisruptionAction
 from holdfast.core.instances.data_loss import duration
@@ -39,7 +39,7 @@ class PendingMaintenanceStop(NamedTuple):
 
 def of_blocked_stops(view: View) -> Iterator[Condition]:
     """Yield a condition for each instance that delays a maintenance, or whose stop is refused."""
-    pending_stops = waiting_for_maintenance(view)
+    pending_stops = pending_maintenance_stops(view)
     for name, stop in pending_stops.items():
         yield _delays_maintenance(view, name, stop)
     yield from _of_long_refusals(view, already_reported=pending_stops)
@@ -47,25 +47,27 @@ def of_blocked_stops(view: View) -> Iterator[Condition]:
 
 def _delays_maintenance(view: View, name: str, stop: PendingMaintenanceStop) -> Condition:
     """Return the condition of an instance on a host in maintenance. It is only INFO at first."""
-    maintenance_began = view.upkeep.cordons[stop.host].at
-    has_waited_long = view.at - maintenance_began >= STUCK_SECONDS
-    refusal = view.upkeep.refused.get(name)
+    maintenance_began = view.maintenance.cordons[stop.host].at
+    has_waited_long = view.taken_at - maintenance_began >= STUCK_SECONDS
+    refusal = view.maintenance.refused_stops.get(name)
     is_refused_long = (
-        refusal is not None and view.at - refusal.since >= MAINTENANCE_REFUSAL_GRACE_SECONDS
+        refusal is not None and view.taken_at - refusal.since >= MAINTENANCE_REFUSAL_GRACE_SECONDS
     )
-    code = Code.STOP_BLOCKED
+    code = ConditionCode.STOP_BLOCKED
     severity = code.severity if has_waited_long or is_refused_long else INFO
     text = f"{name} still runs, so do not take {stop.host} down for its maintenance yet: {stop.why}"
     command = "holdfast maintenance show"
-    return affecting(view, code, instance(name), maintenance_began, text, command, severity)
+    return make_instance_condition(
+        view, code, instance_subject(name), maintenance_began, text, command, severity
+    )
 
 
 def _of_long_refusals(view: View, already_reported: Collection[str]) -> Iterator[Condition]:
     """Yield a condition for each stop outside a maintenance that has been refused for too long."""
-    for name, refusal in view.upkeep.refused.items():
+    for name, refusal in view.maintenance.refused_stops.items():
         if name in already_reported or refusal.action is DisruptionAction.MAINTENANCE:
             continue
-        refused_seconds = view.at - refusal.since
+        refused_seconds = view.taken_at - refusal.since
         if refused_seconds < REFUSAL_GRACE_SECONDS:
             continue
         text = (
@@ -73,19 +75,21 @@ def _of_long_refusals(view: View, already_reported: Collection[str]) -> Iterator
             f" that for {duration(refused_seconds)}: {refusal.why}"
         )
         command = f"holdfast explain {name}"
-        yield affecting(view, Code.STOP_BLOCKED, instance(name), refusal.since, text, command)
+        yield make_instance_condition(
+            view, ConditionCode.STOP_BLOCKED, instance_subject(name), refusal.since, text, command
+        )
 
 
-def waiting_for_maintenance(view: View) -> dict[str, PendingMaintenanceStop]:
+def pending_maintenance_stops(view: View) -> dict[str, PendingMaintenanceStop]:
     """Return, by name, the instances on hosts in maintenance whose stop has not begun."""
-    hosts_in_maintenance = view.upkeep.cordons
+    hosts_in_maintenance = view.maintenance.cordons
     if not hosts_in_maintenance:
         return {}
     pending_stops = {}
     for name, pod in view.pods.items():
         if pod.reservation is None or pod.reservation.hostname not in hosts_in_maintenance:
             continue
-        if any(task.live and task.stopping is None and not task.uncertain for task in pod.tasks):
+        if any(task.live and task.stop_cause is None and not task.uncertain for task in pod.tasks):
             why = _explain_pending_stop(view, name)
             pending_stops[name] = PendingMaintenanceStop(pod.reservation.hostname, why)
     return pending_stops
@@ -93,7 +97,7 @@ def waiting_for_maintenance(view: View) -> dict[str, PendingMaintenanceStop]:
 
 def _explain_pending_stop(view: View, name: str) -> str:
     # The refusal is preferred, because it stays the same while the check is asked again.
-    if refusal := view.upkeep.refused.get(name):
+    if refusal := view.maintenance.refused_stops.get(name):
         return f"its disruption check does not allow stopping it: {refusal.why}"
     explanation = view.explanations.get(name)
     return explanation.reason if explanation else "it waits for its turn"

@@ -11,9 +11,15 @@ calls `of_certificates` with the view, a snapshot of the service. `scheduler.py`
 
 from collections.abc import Iterator
 
-from holdfast.core.conditions.codes import ERROR, WARNING, Code, Severity
-from holdfast.core.conditions.condition import SCHEDULER, SERVICE, Condition, condition, instance
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.codes import ERROR, WARNING, ConditionCode, Severity
+from holdfast.core.conditions.condition import (
+    SCHEDULER,
+    SERVICE,
+    Condition,
+    instance_subject,
+    make_condition,
+)
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.launch.secrets import certificate_expiry
 from holdfast.core.records.pods import Pod
@@ -55,12 +61,12 @@ def _of_authority(view: View) -> Iterator[Condition]:
     authority = view.signer
     if authority is None:
         return
-    seconds_left = authority.trusted_until - view.at
+    seconds_left = authority.trusted_until - view.taken_at
     if seconds_left >= AUTHORITY_WARNING_SECONDS:
         return
     text = f"the authority that signs the certificates of tasks {describe_expiry(seconds_left)}"
-    if authority.above:
-        issuer_name, _issuer_expiry = authority.above
+    if authority.earlier_expiring_issuer:
+        issuer_name, _issuer_expiry = authority.earlier_expiring_issuer
         text += f" with {issuer_name}, which is above it in its chain"
     is_given_by_operator = authority.stage is None
     if is_given_by_operator:
@@ -69,14 +75,16 @@ def _of_authority(view: View) -> Iterator[Condition]:
     else:
         command = "holdfast certificates rotate"
     since = max(authority.trusted_until - AUTHORITY_WARNING_SECONDS, _in_use_since(view))
-    yield condition(Code.AUTHORITY_EXPIRING, SERVICE, since, text, command, _severity(seconds_left))
+    yield make_condition(
+        ConditionCode.AUTHORITY_EXPIRING, SERVICE, since, text, command, _severity(seconds_left)
+    )
 
 
 def _in_use_since(view: View) -> float:
     """Return the time of the oldest recorded launch, or of this scheduler's start if earlier."""
-    times = [view.begun]
+    times = [view.core_started_at]
     for pod in view.pods.values():
-        times += [task.launched for task in pod.tasks if task.launched]
+        times += [task.launched_at for task in pod.tasks if task.launched_at]
     return min(times)
 
 
@@ -87,20 +95,28 @@ def _of_instance(view: View, name: str, pod: Pod) -> Iterator[Condition]:
     expires_at = min((expiry for expiry in expiries if expiry), default=None)
     if expires_at is None:
         return
-    seconds_left = expires_at - view.at
+    seconds_left = expires_at - view.taken_at
     if seconds_left >= CERTIFICATE_WARNING_SECONDS:
         return
     authority = view.signer
     if authority is not None and authority.ends - expires_at < DAY:
         # A new certificate would expire with the authority. The authority's condition has the fix.
         return
-    launched_at = min(task.launched for task in live_tasks)
+    launched_at = min(task.launched_at for task in live_tasks)
     since = max(expires_at - CERTIFICATE_WARNING_SECONDS, launched_at)
     expiry_text = describe_expiry(seconds_left)
     text = f"the certificate of {name} {expiry_text}. A restart gives it a new one"
     command = f"holdfast pod restart {name}"
     severity = _severity(seconds_left)
-    yield affecting(view, Code.CERTIFICATE_EXPIRING, instance(name), since, text, command, severity)
+    yield make_instance_condition(
+        view,
+        ConditionCode.CERTIFICATE_EXPIRING,
+        instance_subject(name),
+        since,
+        text,
+        command,
+        severity,
+    )
 
 
 def of_api_certificate(
@@ -122,7 +138,9 @@ def of_api_certificate(
     )
     since = max(expires_at - CERTIFICATE_WARNING_SECONDS, started_at)
     severity = _severity(seconds_left)
-    yield condition(Code.API_CERTIFICATE_EXPIRING, SCHEDULER, since, text, "", severity)
+    yield make_condition(
+        ConditionCode.API_CERTIFICATE_EXPIRING, SCHEDULER, since, text, "", severity
+    )
 
 
 def describe_expiry(seconds_left: float) -> str:

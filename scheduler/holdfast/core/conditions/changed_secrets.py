@@ -15,7 +15,7 @@ from holdfast.core.conditions.name_lists import join_shortened
 from holdfast.core.launch.secrets import has_references
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import Task
-from holdfast.core.shortage import number_at
+from holdfast.core.shortage import secret_version_at
 from holdfast.core.view import View
 
 
@@ -48,12 +48,12 @@ def _value_number(view: View, pod: Pod, task: Task, path: str) -> int | None:
 
     Return None if the task does not use the secret, or if its value is not known.
     """
-    secrets = view.launched_as(pod, task).secrets
+    secrets = view.spec_at_launch(pod, task).secrets
     if has_references(pod.executor or {}):
         return None  # The agent has resolved the secrets, and not the scheduler.
     if not any(secret.secret == path for secret in secrets):
         return None
-    return number_at(view.shortage.versions[path], task.launched)
+    return secret_version_at(view.shortage.versions[path], task.launched_at)
 
 
 def _running_instances_by_value(view: View, path: str) -> dict[int, set[str]]:
@@ -71,7 +71,7 @@ def _hint_for_secret(
     view: View, pod: Pod, path: str, instances_by_value: dict[int, set[str]]
 ) -> str | None:
     """Return a hint if the instance's last launch got another value than running tasks, or None."""
-    last_launched = max(pod.tasks, key=lambda task: task.launched, default=None)
+    last_launched = max(pod.tasks, key=lambda task: task.launched_at, default=None)
     if last_launched is None:
         return None
     launched_value = _value_number(view, pod, last_launched, path)

@@ -12,12 +12,17 @@ API and the notifications use the other public functions.
 from collections.abc import Iterator
 
 from holdfast.core.conditions.changed_secrets import ChangedSecrets
-from holdfast.core.conditions.codes import INFO, WARNING, Code
-from holdfast.core.conditions.condition import Condition, condition, instance
-from holdfast.core.conditions.data import affecting
-from holdfast.core.conditions.evidence_age import severity_of_missing_report
-from holdfast.core.evidence.checks import Failing, Health, Warned, first_pass_due
-from holdfast.core.evidence.volumes import SILENT_SECONDS
+from holdfast.core.conditions.codes import INFO, WARNING, ConditionCode
+from holdfast.core.conditions.condition import Condition, instance_subject, make_condition
+from holdfast.core.conditions.data_impact import make_instance_condition
+from holdfast.core.conditions.missing_reports import severity_of_missing_report
+from holdfast.core.evidence.checks import (
+    CheckWarnings,
+    FailingCheck,
+    HealthCheckState,
+    first_pass_due,
+)
+from holdfast.core.evidence.volumes import STALE_RESULT_SECONDS
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.launch.executor_release import release_of
 from holdfast.core.records.pods import Pod
@@ -35,13 +40,13 @@ def of_checks(view: View) -> Iterator[Condition]:
     """
     changed_secrets = ChangedSecrets(view)
     for name, pod in _instances_to_inspect(view):
-        first_by_code: dict[Code, Condition] = {}
+        first_by_code: dict[ConditionCode, Condition] = {}
         for task in pod.tasks:
             for task_condition in _of_task(view, name, task, changed_secrets):
                 first_by_code.setdefault(task_condition.code, task_condition)
         yield from first_by_code.values()
-        if view.evidence.warned:
-            yield from _warns(view, pod)
+        if view.evidence.check_warnings:
+            yield from _of_warnings(view, pod)
 
 
 def _instances_to_inspect(view: View) -> Iterator[tuple[str, Pod]]:
@@ -51,19 +56,19 @@ def _instances_to_inspect(view: View) -> Iterator[tuple[str, Pod]]:
     filter keeps the cost low for a large service in which nearly all instances are healthy.
     """
     evidence = view.evidence
-    notable_task_ids = {*evidence.failing, *evidence.warned}
+    notable_task_ids = {*evidence.failing_checks, *evidence.check_warnings}
     for task_id, health in evidence.health.items():
-        if health is Health.NOT_PASSED:
+        if health is HealthCheckState.NOT_PASSED:
             notable_task_ids.add(task_id)
-    for task_id, report in evidence.checked.items():
-        if view.at >= report.expires or report.notes:
+    for task_id, report in evidence.check_reports.items():
+        if view.taken_at >= report.expires or report.notes:
             notable_task_ids.add(task_id)
     names_with_checks = _names_of_tasks_with_checks(view)
     if not notable_task_ids and not names_with_checks:
         return
     for name, pod in view.pods.items():
         for task in pod.tasks:
-            lacks_report = task.name in names_with_checks and task.id not in evidence.checked
+            lacks_report = task.name in names_with_checks and task.id not in evidence.check_reports
             if lacks_report or task.id in notable_task_ids:
                 yield name, pod
                 break
@@ -87,21 +92,23 @@ def _of_task(
     if not _has_active_checks(task):
         return
     pod = view.pods[name]
-    report = view.evidence.checked.get(task.id)
-    is_fresh = report is not None and view.at < report.expires
+    report = view.evidence.check_reports.get(task.id)
+    is_fresh = report is not None and view.taken_at < report.expires
     if report is not None and is_fresh and report.notes:
         text = f"{name}: {' | '.join(report.notes)}"
-        yield condition(Code.SERVICE_NOTE, instance(name), task.since, text, "")
+        yield make_condition(
+            ConditionCode.SERVICE_NOTE, instance_subject(name), task.since, text, ""
+        )
     yield from _of_lost_readiness(view, name, task, changed_secrets)
     yield from _of_failing_health_check(view, name, task, changed_secrets)
     if not is_fresh:
         yield from _of_missing_result(view, pod, task)
 
-    has_never_passed = view.evidence.health.get(task.id) is Health.NOT_PASSED
+    has_never_passed = view.evidence.health.get(task.id) is HealthCheckState.NOT_PASSED
     # If the agent refuses to run a check, the condition of the missing result already says so.
     agent_refuses_check = report is not None and bool(report.refusal)
     if has_never_passed and not agent_refuses_check:
-        never_passed = _not_passed(view, pod, task, changed_secrets)
+        never_passed = _never_passed_condition(view, pod, task, changed_secrets)
         if never_passed is not None:
             yield never_passed
 
@@ -119,58 +126,67 @@ def _of_lost_readiness(
     if also_failing := [other.name for other in other_tasks if lost_readiness(view, other)]:
         text += f" (so does that of {', '.join(also_failing)})"
     text += _output_suffix(check)
-    awaits_first_report = _executor_sends_reports(pod) and task.id not in view.evidence.checked
+    awaits_first_report = (
+        _executor_sends_reports(pod) and task.id not in view.evidence.check_reports
+    )
     if awaits_first_report and not check.output:
         text += ". The next report tells why, and since when"
     text += changed_secrets.hints_for(pod)
     command = f"holdfast logs {name}"
-    yield affecting(view, Code.READINESS_LOST, instance(name), check.since, text, command)
+    yield make_instance_condition(
+        view, ConditionCode.READINESS_LOST, instance_subject(name), check.since, text, command
+    )
 
 
 def _of_failing_health_check(
     view: View, name: str, task: Task, changed_secrets: ChangedSecrets
 ) -> Iterator[Condition]:
     """Yield a condition if the health check of the task has failed for long enough to count."""
-    check = view.evidence.failing.get(task.id, {}).get(HEALTH)
-    if check is None or not check.counts(view.at):
+    check = view.evidence.failing_checks.get(task.id, {}).get(HEALTH)
+    if check is None or not check.counts(view.taken_at):
         return
     text = f"{name}: {task.name} is killed if its health check keeps failing{_output_suffix(check)}"
     text += changed_secrets.hints_for(view.pods[name])
     command = f"holdfast logs {name}"
-    yield affecting(view, Code.HEALTH_CHECK_FAILING, instance(name), check.since, text, command)
+    yield make_instance_condition(
+        view, ConditionCode.HEALTH_CHECK_FAILING, instance_subject(name), check.since, text, command
+    )
 
 
-def _output_suffix(check: Failing) -> str:
+def _output_suffix(check: FailingCheck) -> str:
     return f": {check.output}" if check.output else ""
 
 
 def _of_missing_result(view: View, pod: Pod, task: Task) -> Iterator[Condition]:
     """Yield a condition for a task that has no fresh report, if a report is expected by now."""
-    code = Code.CHECKS_UNREPORTED
-    subject = instance(pod.name)
+    code = ConditionCode.CHECKS_UNREPORTED
+    subject = instance_subject(pod.name)
     command = f"holdfast logs {pod.name}"
-    report = view.evidence.checked.get(task.id)
+    report = view.evidence.check_reports.get(task.id)
     if report is not None and report.refusal:
         text = f"{pod.name}: a check of {task.name} has no result: {report.refusal}"
-        yield affecting(view, code, subject, report.last, text, command, WARNING)
+        yield make_instance_condition(
+            view, code, subject, report.last_result_at, text, command, WARNING
+        )
         return
 
-    severity = severity_of_missing_report(view, task.since, SILENT_SECONDS)
-    subscribed_since = view.evidence.listening
+    severity = severity_of_missing_report(view, task.since, STALE_RESULT_SECONDS)
+    subscribed_since = view.evidence.listening_since
     if report is not None:
-        since = report.last
+        since = report.last_result_at
     elif severity is WARNING and subscribed_since is not None and _is_reported(view, pod, task):
         since = max(subscribed_since, task.since)
     else:
         return  # No report is due. The last status update of the task has the latest results.
     text = (
-        f"{pod.name}: the checks of {task.name} have had no result for {duration(view.at - since)}:"
+        f"{pod.name}: the checks of {task.name} have had no result for"
+        f" {duration(view.taken_at - since)}:"
         " a check or its executor hangs, or its agent does not pass messages on"
     )
-    yield affecting(view, code, subject, since, text, command, severity)
+    yield make_instance_condition(view, code, subject, since, text, command, severity)
 
 
-def _not_passed(
+def _never_passed_condition(
     view: View, pod: Pod, task: Task, changed_secrets: ChangedSecrets
 ) -> Condition | None:
     """Return the condition of a task whose health check has not passed since the task started.
@@ -178,21 +194,25 @@ def _not_passed(
     The condition is only INFO until the grace period is over. Return None if the task was launched
     without a health check.
     """
-    check = view.launched_as(pod, task).task(task.name).health_check
+    check = view.spec_at_launch(pod, task).task(task.name).health_check
     if check is None:
         return None
-    subject = instance(pod.name)
+    subject = instance_subject(pod.name)
     command = f"holdfast logs {pod.name}"
     deadline = first_pass_due(check, task.since)
-    if view.at < deadline:
+    if view.taken_at < deadline:
         text = f"{pod.name}: {task.name} waits for its health check to pass"
-        return affecting(view, Code.CHECKS_UNREPORTED, subject, task.since, text, command, INFO)
+        return make_instance_condition(
+            view, ConditionCode.CHECKS_UNREPORTED, subject, task.since, text, command, INFO
+        )
     text = f"{pod.name}: {task.name} does not pass its health check, and its grace-period is over"
     text += changed_secrets.hints_for(pod)
-    return affecting(view, Code.HEALTH_CHECK_FAILING, subject, deadline, text, command)
+    return make_instance_condition(
+        view, ConditionCode.HEALTH_CHECK_FAILING, subject, deadline, text, command
+    )
 
 
-def _warns(view: View, pod: Pod) -> Iterator[Condition]:
+def _of_warnings(view: View, pod: Pod) -> Iterator[Condition]:
     """Yield one condition with the warnings of all tasks of the instance, if any task warns."""
     warnings_by_task = _warnings_by_task(view, pod)
     if not warnings_by_task:
@@ -205,12 +225,14 @@ def _warns(view: View, pod: Pod) -> Iterator[Condition]:
     since = min(warnings.since for warnings in warnings_by_task.values())
     first_task_name = next(iter(warnings_by_task))
     command = f"holdfast logs {pod.name} {first_task_name}"
-    yield affecting(view, Code.SERVICE_WARNS, instance(pod.name), since, text, command)
+    yield make_instance_condition(
+        view, ConditionCode.SERVICE_WARNS, instance_subject(pod.name), since, text, command
+    )
 
 
-def _warnings_by_task(view: View, pod: Pod) -> dict[str, Warned]:
+def _warnings_by_task(view: View, pod: Pod) -> dict[str, CheckWarnings]:
     """Return the warnings in the output of the instance's checks, by the name of the task."""
-    warnings_by_id = view.evidence.warned
+    warnings_by_id = view.evidence.check_warnings
     return {
         task.name: warnings_by_id[task.id]
         for task in pod.tasks
@@ -218,7 +240,7 @@ def _warnings_by_task(view: View, pod: Pod) -> dict[str, Warned]:
     }
 
 
-def single_warnings(view: View, name: str) -> list[str]:
+def separate_warning_texts(view: View, name: str) -> list[str]:
     """Return a separate text for each warning of the instance's tasks, for notifications."""
     texts: list[str] = []
     for task_name, warnings in _warnings_by_task(view, view.pods[name]).items():
@@ -231,19 +253,19 @@ def awaits_report(view: View, name: str) -> bool:
     pod = view.pods.get(name)
     if pod is None:
         return False
-    unreported_tasks = (task for task in pod.tasks if task.id not in view.evidence.checked)
+    unreported_tasks = (task for task in pod.tasks if task.id not in view.evidence.check_reports)
     return any(
         _has_active_checks(task) and _is_reported(view, pod, task) for task in unreported_tasks
     )
 
 
-def still_ready(view: View, name: str) -> bool:
+def is_known_to_be_ready(view: View, name: str) -> bool:
     """Return whether an instance that runs is also known to pass its checks."""
-    if name in view.link.silent:
+    if name in view.mesos_link.silent_instances:
         return False  # Its agent has not registered with the present master.
     if waits_for_health_check(view, view.pods[name]):
         return False
-    is_unready_or_overdue = view.upkeep.doubts(name)
+    is_unready_or_overdue = view.maintenance.may_not_serve(name)
     return not is_unready_or_overdue
 
 
@@ -252,29 +274,31 @@ def waits_for_health_check(view: View, pod: Pod) -> bool:
     health_by_id = view.evidence.health
     if not health_by_id:
         return False
-    waiting_tasks = (task for task in pod.tasks if health_by_id.get(task.id) is Health.NOT_PASSED)
-    return any(task.name in view.launched_as(pod, task).vital_tasks for task in waiting_tasks)
+    waiting_tasks = (
+        task for task in pod.tasks if health_by_id.get(task.id) is HealthCheckState.NOT_PASSED
+    )
+    return any(task.name in view.spec_at_launch(pod, task).vital_tasks for task in waiting_tasks)
 
 
-def lost_readiness(view: View, task: Task) -> Failing | None:
+def lost_readiness(view: View, task: Task) -> FailingCheck | None:
     """Return the failure of a readiness check that the running task had passed before, or None.
 
     A failure that has only just begun does not count yet.
     """
-    check = view.evidence.failing.get(task.id, {}).get(READINESS)
+    check = view.evidence.failing_checks.get(task.id, {}).get(READINESS)
     if check is None or not task.ready or not _has_active_checks(task):
         return None
-    return check if check.counts(view.at) else None
+    return check if check.counts(view.taken_at) else None
 
 
 def _has_active_checks(task: Task) -> bool:
     """Return whether results of checks matter: the task runs, and is not stopping or paused."""
-    return task.state is TaskState.RUNNING and not task.stopping and not task.paused
+    return task.state is TaskState.RUNNING and not task.stop_cause and not task.paused
 
 
 def _is_reported(view: View, pod: Pod, task: Task) -> bool:
     """Return whether the task was launched with a check, and its executor sends reports."""
-    launched_specs = view.launched_as(pod, task).tasks
+    launched_specs = view.spec_at_launch(pod, task).tasks
     spec = next((spec for spec in launched_specs if spec.name == task.name), None)
     if spec is None or not (spec.readiness_check or spec.health_check):
         return False

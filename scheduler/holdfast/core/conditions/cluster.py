@@ -12,15 +12,21 @@ calls it with the view, a snapshot of the service. `view.link` describes the sub
 from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 
-from holdfast.core.conditions.codes import ERROR, INFO, Code
-from holdfast.core.conditions.condition import SERVICE, About, Condition, Subject, condition
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.codes import ERROR, INFO, ConditionCode
+from holdfast.core.conditions.condition import (
+    SERVICE,
+    Condition,
+    Subject,
+    SubjectType,
+    make_condition,
+)
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.conditions.name_lists import join_shortened
 from holdfast.core.conditions.placement_violations import of_placement_violations
-from holdfast.core.disruption.cordon import deactivated
+from holdfast.core.disruption.cordon import why_agent_deactivated
 from holdfast.core.disruption.overdue import OVERDUE_SECONDS
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.records.unrecorded import WAY_BACK, outdated_words
+from holdfast.core.records.unrecorded import OUTDATED_RECORDS_ADVICE, outdated_records_message
 from holdfast.core.view import View
 from holdfast_executor.contract.report import EVERY_SECONDS
 
@@ -28,13 +34,13 @@ QUARANTINE_GRACE_SECONDS = 30.0
 """An unexplained reservation is only INFO for this long, because an offer may still contain
 resources that the scheduler has just released."""
 
-WINDOW_SECONDS = 3600.0
+WINDOW_WARNING_SECONDS = 3600.0
 """A declined maintenance window becomes a warning this long before it starts."""
 
 
 def of_cluster(view: View) -> Iterator[Condition]:
     """Yield the conditions that the module's docstring lists."""
-    yield from _unconfirmed(view)
+    yield from _of_unconfirmed_tasks(view)
     yield from _of_unrecorded_tasks(view)
     yield from _of_quarantined_resources(view)
     yield from of_placement_violations(view)
@@ -42,31 +48,35 @@ def of_cluster(view: View) -> Iterator[Condition]:
     yield from _of_deactivated_agents(view)
 
 
-def _unconfirmed(view: View) -> Iterator[Condition]:
+def _of_unconfirmed_tasks(view: View) -> Iterator[Condition]:
     """Yield at most one condition while the state of tasks is known only from the records."""
     if not view.connected:
         return  # `scheduler.py` reports the lost subscription.
-    code = Code.TASKS_UNCONFIRMED
-    link = view.link
-    since = link.changed
+    code = ConditionCode.TASKS_UNCONFIRMED
+    link = view.mesos_link
+    since = link.changed_at
     # An instance that counts as failed has a decision of the recovery, and its own condition.
-    silent_instances = sorted(name for name in link.silent if name not in view.verdicts)
+    silent_instances = sorted(
+        name for name in link.silent_instances if name not in view.recovery_decisions
+    )
     if silent_instances:
         text = (
             f"Mesos reports nothing about {join_shortened(silent_instances)}: the agent has not"
             " registered with the present master. Check that it runs"
         )
         command = "holdfast agents"
-        yield affecting(view, code, SERVICE, since, text, command, instances=silent_instances)
+        yield make_instance_condition(
+            view, code, SERVICE, since, text, command, instances=silent_instances
+        )
         return
-    awaits_first_reconciliation = link.never_told
+    awaits_first_reconciliation = link.awaits_task_list
     if awaits_first_reconciliation or link.reconciling:
         text = "the scheduler has just subscribed, and Mesos has not yet told which tasks run"
         severity = code.severity if awaits_first_reconciliation else INFO
-        yield condition(code, SERVICE, since, text, "", severity)
+        yield make_condition(code, SERVICE, since, text, "", severity)
         return
-    if view.upkeep.overdue:
-        yield _missed_reports_condition(view, view.upkeep.overdue)
+    if view.maintenance.overdue_reports:
+        yield _missed_reports_condition(view, view.maintenance.overdue_reports)
 
 
 def _missed_reports_condition(view: View, last_report_by_name: Mapping[str, float]) -> Condition:
@@ -78,19 +88,19 @@ def _missed_reports_condition(view: View, last_report_by_name: Mapping[str, floa
     """
     names = sorted(last_report_by_name)
     oldest_report = min(last_report_by_name.values())
-    all_leaders = {role.leader for role in view.roles.values()}
+    all_leaders = {role.leader for role in view.endpoint_roles.values()}
     leaders = [name for name in names if name in all_leaders]
 
-    silence = duration(view.at - oldest_report)
+    silence = duration(view.taken_at - oldest_report)
     text = f"{join_shortened(names)} may be down: there has been no report for {silence}."
     if leaders:
         leader_names = join_shortened(leaders)
         text += f" The clients still go to the leader {leader_names}, so writes may hang."
     text += " Check that the agent runs, that its disk responds, and that it reaches the master"
 
-    code = Code.TASKS_UNCONFIRMED
+    code = ConditionCode.TASKS_UNCONFIRMED
     # An executor whose last report is from this time or earlier has missed two reports.
-    two_reports_ago = view.at - OVERDUE_SECONDS - EVERY_SECONDS
+    two_reports_ago = view.taken_at - OVERDUE_SECONDS - EVERY_SECONDS
     if any(last_report_by_name[name] <= two_reports_ago for name in leaders):
         severity = ERROR
     elif oldest_report <= two_reports_ago:
@@ -98,14 +108,22 @@ def _missed_reports_condition(view: View, last_report_by_name: Mapping[str, floa
     else:
         severity = INFO
     since = oldest_report + OVERDUE_SECONDS
-    return affecting(view, code, SERVICE, since, text, "holdfast agents", severity, names)
+    return make_instance_condition(
+        view, code, SERVICE, since, text, "holdfast agents", severity, names
+    )
 
 
 def _of_unrecorded_tasks(view: View) -> Iterator[Condition]:
     """Yield a condition if Mesos runs tasks that the records lack. The records are outdated."""
-    if task_ids := view.link.unrecorded:
-        text = outdated_words(task_ids)
-        yield condition(Code.RECORDS_OUTDATED, SERVICE, view.link.changed, text, "holdfast orphans")
+    if task_ids := view.mesos_link.unrecorded_task_ids:
+        text = outdated_records_message(task_ids)
+        yield make_condition(
+            ConditionCode.RECORDS_OUTDATED,
+            SERVICE,
+            view.mesos_link.changed_at,
+            text,
+            "holdfast orphans",
+        )
 
 
 def _of_quarantined_resources(view: View) -> Iterator[Condition]:
@@ -120,32 +138,32 @@ def _of_quarantined_resources(view: View) -> Iterator[Condition]:
     hosts = join_shortened(sorted({resource.hostname for resource in resources}))
     text = f"reserved resources that the scheduler state lacks are kept on {hosts}"
     if any(resource.kind == "volume" for resource in resources):
-        text += f". If the scheduler state is outdated, {WAY_BACK}"
+        text += f". If the scheduler state is outdated, {OUTDATED_RECORDS_ADVICE}"
     since = min(resource.since for resource in resources)
-    code = Code.QUARANTINED
-    severity = INFO if view.at - since < QUARANTINE_GRACE_SECONDS else code.severity
-    yield condition(code, SERVICE, since, text, "holdfast orphans", severity)
+    code = ConditionCode.QUARANTINED
+    severity = INFO if view.taken_at - since < QUARANTINE_GRACE_SECONDS else code.severity
+    yield make_condition(code, SERVICE, since, text, "holdfast orphans", severity)
 
 
 def _of_declined_maintenance(view: View) -> Iterator[Condition]:
     """Yield a condition for each declined inverse offer whose maintenance window is not over."""
-    code = Code.MAINTENANCE_DECLINED
-    for answer in view.upkeep.answers.values():
+    code = ConditionCode.MAINTENANCE_DECLINED
+    for answer in view.maintenance.inverse_offer_answers.values():
         window = answer.window
-        if not answer.refusal or window.over(view.at):
+        if not answer.refusal or window.is_over(view.taken_at):
             continue
         start = datetime.fromtimestamp(window.start, UTC)
         text = (
             f"maintenance of {answer.hostname} is scheduled for {start:%F %R} UTC, and the"
             f" service has declined it: {answer.refusal}"
         )
-        urgent_from = window.start - WINDOW_SECONDS
-        is_urgent = urgent_from <= view.at
-        subscription_changed = view.link.changed
+        urgent_from = window.start - WINDOW_WARNING_SECONDS
+        is_urgent = urgent_from <= view.taken_at
+        subscription_changed = view.mesos_link.changed_at
         since = max(urgent_from, subscription_changed) if is_urgent else subscription_changed
         severity = code.severity if is_urgent else INFO
-        subject = Subject(About.AGENT, answer.hostname)
-        yield condition(code, subject, since, text, "holdfast maintenance show", severity)
+        subject = Subject(SubjectType.AGENT, answer.hostname)
+        yield make_condition(code, subject, since, text, "holdfast maintenance show", severity)
 
 
 def _of_deactivated_agents(view: View) -> Iterator[Condition]:
@@ -153,7 +171,7 @@ def _of_deactivated_agents(view: View) -> Iterator[Condition]:
 
     A host on which an operator has started a maintenance is left out: nothing should start there.
     """
-    deactivated_since = view.upkeep.deactivated  # by agent id
+    deactivated_since = view.maintenance.deactivated_agents  # by agent id
     if not deactivated_since:
         return
     names_by_agent: dict[tuple[str, str], list[str]] = {}
@@ -161,11 +179,13 @@ def _of_deactivated_agents(view: View) -> Iterator[Condition]:
         reservation = pod.reservation
         if reservation is None or reservation.agent_id not in deactivated_since:
             continue
-        if reservation.hostname not in view.upkeep.cordons:
+        if reservation.hostname not in view.maintenance.cordons:
             names_by_agent.setdefault((reservation.agent_id, reservation.hostname), []).append(name)
     for (agent_id, host), names in names_by_agent.items():
-        why = deactivated(view.pods[names[0]], deactivated_since)
+        why = why_agent_deactivated(view.pods[names[0]], deactivated_since)
         text = f"{join_shortened(sorted(names))} cannot restart: {why}"
-        subject = Subject(About.AGENT, host)
+        subject = Subject(SubjectType.AGENT, host)
         since = deactivated_since[agent_id]
-        yield condition(Code.AGENT_DEACTIVATED, subject, since, text, f"holdfast agents {host}")
+        yield make_condition(
+            ConditionCode.AGENT_DEACTIVATED, subject, since, text, f"holdfast agents {host}"
+        )

@@ -50,7 +50,7 @@ _NO_STARTS = (
 )
 
 
-class Code(StrEnum):
+class ConditionCode(StrEnum):
     """The kind of a condition. Each member is written as (value, severity, headline, data)."""
 
     severity: Severity

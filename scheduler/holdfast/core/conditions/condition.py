@@ -9,11 +9,11 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import NamedTuple
 
-from holdfast.core.conditions.codes import Code, Severity
+from holdfast.core.conditions.codes import ConditionCode, Severity
 from holdfast.core.conditions.remedies.remedy import Remedy
 
 
-class About(StrEnum):
+class SubjectType(StrEnum):
     """The kind of thing that a condition is about. Each value is the format of its shown name."""
 
     SCHEDULER = "scheduler"
@@ -51,7 +51,7 @@ class About(StrEnum):
 class Subject(NamedTuple):
     """The thing that a condition is about."""
 
-    about: About
+    about: SubjectType
     """The kind of the subject."""
     name: str = ""
     """The name of the subject. It is "" for the scheduler, the service and the definition."""
@@ -63,16 +63,16 @@ class Subject(NamedTuple):
 
 
 # The subjects that need no name.
-SCHEDULER = Subject(About.SCHEDULER)
-SERVICE = Subject(About.SERVICE)
-DEFINITION = Subject(About.DEFINITION)
+SCHEDULER = Subject(SubjectType.SCHEDULER)
+SERVICE = Subject(SubjectType.SERVICE)
+DEFINITION = Subject(SubjectType.DEFINITION)
 
 
 @dataclass(frozen=True, slots=True)
 class Condition:
     """A fault, or work under way, that operators are shown."""
 
-    code: Code
+    code: ConditionCode
     """The kind of the condition."""
     severity: Severity
     """How urgent the condition is."""
@@ -95,17 +95,21 @@ class Condition:
     @property
     def instance(self) -> str | None:
         """The name of the one instance that the subject is or belongs to, or None."""
-        belongs_to_instance = self.subject.about in (About.INSTANCE, About.VOLUME, About.BACKUP)
+        belongs_to_instance = self.subject.about in (
+            SubjectType.INSTANCE,
+            SubjectType.VOLUME,
+            SubjectType.BACKUP,
+        )
         return self.instances[0] if belongs_to_instance and self.instances else None
 
     @property
     def is_of_scheduler(self) -> bool:
         """Whether the condition concerns the scheduler process, and not a single service."""
-        return self.subject.about in (About.SCHEDULER, About.ROUTE)
+        return self.subject.about in (SubjectType.SCHEDULER, SubjectType.ROUTE)
 
 
-def condition(
-    code: Code,
+def make_condition(
+    code: ConditionCode,
     subject: Subject,
     since: float,
     text: str,
@@ -123,6 +127,6 @@ def condition(
     return Condition(code, severity, subject, since, text, command, data or code.data)
 
 
-def instance(name: str) -> Subject:
+def instance_subject(name: str) -> Subject:
     """Return the subject for the pod instance with this name."""
-    return Subject(About.INSTANCE, name)
+    return Subject(SubjectType.INSTANCE, name)

@@ -48,9 +48,9 @@ class CrashLoop(NamedTuple):
 
     def is_lasting(self, now: float) -> bool:
         """Return whether further restarts are not expected to help."""
-        if self.task.failures >= CERTAINLY_LASTING_FAILURES:
+        if self.task.failure_count >= CERTAINLY_LASTING_FAILURES:
             return True
-        return self.task.failures >= LASTING_FAILURES and now - self.since >= LASTING_SECONDS
+        return self.task.failure_count >= LASTING_FAILURES and now - self.since >= LASTING_SECONDS
 
 
 def failed_tasks(view: View, pod: Pod | None) -> Iterator[tuple[TaskSpec, Task]]:
@@ -63,11 +63,11 @@ def failed_tasks(view: View, pod: Pod | None) -> Iterator[tuple[TaskSpec, Task]]
         return
     for task in pod.tasks:
         # `failures` counts the failures in a row. `failed` is the last failure, which is kept.
-        if not task.failures and not task.failed:
+        if not task.failure_count and not task.last_failure:
             continue
-        launched_specs = view.launched_as(pod, task).tasks
+        launched_specs = view.spec_at_launch(pod, task).tasks
         spec = next((spec for spec in launched_specs if spec.name == task.name), None)
-        is_backup = task.run and task.name in view.service.backups
+        is_backup = task.plan_run and task.name in view.service.backups
         if spec is not None and not is_backup:
             yield spec, task
 
@@ -77,9 +77,9 @@ def crash_loop(view: View, pod: Pod | None) -> CrashLoop | None:
     if pod is None:
         return None
     for spec, task in failed_tasks(view, pod):
-        if task.failures < LOOP_FAILURES:
+        if task.failure_count < LOOP_FAILURES:
             continue
-        if not keeps_failing(spec, task) and not _has_just_restarted(task, view.at):
+        if not keeps_failing(spec, task) and not _has_just_restarted(task, view.taken_at):
             continue
         is_essential_server = spec.essential and spec.goal is Goal.RUNNING
         is_vital = is_down_and_not_serving(view, pod.name) or is_essential_server
@@ -89,18 +89,18 @@ def crash_loop(view: View, pod: Pod | None) -> CrashLoop | None:
 
 def _has_just_restarted(task: Task, now: float) -> bool:
     """Return whether the task has not yet run long enough to prove that its loop is over."""
-    if has_code(task.stopping, CauseCode.PEER_REPLACED):
+    if has_code(task.stop_cause, CauseCode.PEER_REPLACED):
         # The task is being restarted because another instance was replaced. That fixes no loop.
-        return now - task.launched < LOOP_SECONDS
+        return now - task.launched_at < LOOP_SECONDS
     return task.running and now - task.since < LOOP_SECONDS
 
 
 def _loop_start(view: View, pod: Pod, task: Task) -> float:
     """Return the earliest known time of the loop: when the instance went down, or a failure."""
-    down_since = view.upkeep.since.get(pod.name, view.at)
-    last_failure = task.failed
+    down_since = view.maintenance.down_since.get(pod.name, view.taken_at)
+    last_failure = task.last_failure
     if last_failure is None:
         return down_since
     # The record also counts failures from before this loop. Then its first time is too early.
-    counts_only_this_loop = last_failure.times == task.failures
+    counts_only_this_loop = last_failure.times == task.failure_count
     return min(down_since, last_failure.first if counts_only_this_loop else last_failure.at)

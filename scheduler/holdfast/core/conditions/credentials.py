@@ -9,8 +9,8 @@ what the scheduler process knows of its own state.
 from collections.abc import Iterator
 
 from holdfast.core.conditions.certificates import DAY, describe_expiry
-from holdfast.core.conditions.codes import ERROR, Code
-from holdfast.core.conditions.condition import SCHEDULER, Condition, condition
+from holdfast.core.conditions.codes import ERROR, ConditionCode
+from holdfast.core.conditions.condition import SCHEDULER, Condition, make_condition
 from holdfast.core.conditions.vitals import Vitals
 
 TOKEN_WARNING_SECONDS = 7 * DAY
@@ -35,7 +35,7 @@ def _of_expiring_tokens(vitals: Vitals, started_at: float, now: float) -> Iterat
     """Yield one condition that lists all tokens that expire soon or have just expired."""
     expiring = sorted(
         (expires_at, name)
-        for name, expires_at in vitals.tokens.items()
+        for name, expires_at in vitals.token_expiries.items()
         if abs(expires_at - now) < TOKEN_WARNING_SECONDS
     )
     if not expiring:
@@ -46,18 +46,20 @@ def _of_expiring_tokens(vitals: Vitals, started_at: float, now: float) -> Iterat
     text = f"{'; '.join(token_texts)}. Replace or remove that in the file of --api-credentials"
     first_expiry, _name = expiring[0]
     since = max(first_expiry - TOKEN_WARNING_SECONDS, started_at)
-    yield condition(Code.TOKEN_EXPIRING, SCHEDULER, since, text, "holdfast access token")
+    yield make_condition(
+        ConditionCode.TOKEN_EXPIRING, SCHEDULER, since, text, "holdfast access token"
+    )
 
 
 def _of_invalid_file(vitals: Vitals, now: float) -> Iterator[Condition]:
-    invalid_since = vitals.credentials_invalid
+    invalid_since = vitals.credentials_invalid_since
     if invalid_since is None or now - invalid_since < INVALID_FILE_GRACE_SECONDS:
         return
     text = (
         "the file of --api-credentials is invalid: its old content stays in use, and no"
         " scheduler can start with it. The scheduler's log names the mistake"
     )
-    yield condition(Code.CREDENTIALS_INVALID, SCHEDULER, invalid_since, text, "")
+    yield make_condition(ConditionCode.CREDENTIALS_INVALID, SCHEDULER, invalid_since, text, "")
 
 
 def _of_failing_login(vitals: Vitals, now: float) -> Iterator[Condition]:
@@ -65,10 +67,10 @@ def _of_failing_login(vitals: Vitals, now: float) -> Iterator[Condition]:
     login = vitals.login
     if login is None:
         return
-    token_seconds_left = login.ends - now
+    token_seconds_left = login.token_expires_at - now
     text = login.why
-    if login.ends:  # This is 0 if the login has never succeeded.
+    if login.token_expires_at:  # This is 0 if the login has never succeeded.
         text += f". Its token {describe_expiry(token_seconds_left)}"
-    code = Code.LOGIN_FAILING
+    code = ConditionCode.LOGIN_FAILING
     severity = code.severity if token_seconds_left > 0 else ERROR
-    yield condition(code, SCHEDULER, login.since, text, "", severity)
+    yield make_condition(code, SCHEDULER, login.since, text, "", severity)

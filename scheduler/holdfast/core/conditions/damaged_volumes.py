@@ -12,26 +12,26 @@ return to a snapshot from before the damage.
 from collections.abc import Iterator
 
 from holdfast.agent.ceph.rules.state import Snapshot
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.crash_loop import crash_loop
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.conditions.storage import LIST_VOLUMES_COMMAND, replicated_volume_subject
-from holdfast.core.progress.replicated import damage, replicated_of
+from holdfast.core.progress.replicated import find_damage, replicated_volumes_of
 from holdfast.core.records.failures import LastFailure
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
-from holdfast.core.replicated.changes import SCHEDULED
-from holdfast.core.replicated.supply import why_missing
+from holdfast.core.replicated.changes import SCHEDULED_PREFIX
+from holdfast.core.replicated.supply import why_image_missing
 from holdfast.core.view import View
 
 
 def of_damaged_volumes(view: View, pod: Pod | None) -> Iterator[Condition]:
     """Yield a condition for each volume of the instance that exists, but cannot be mounted."""
-    for volume in replicated_of(view, pod):
-        if why_missing(view.replicas, volume):
+    for volume in replicated_volumes_of(view, pod):
+        if why_image_missing(view.replicas, volume):
             continue
-        if evidence := damage(view, volume):
+        if evidence := find_damage(view, volume):
             launch_failure, agent_message = evidence
             yield _damage_condition(view, volume, launch_failure, agent_message)
 
@@ -48,7 +48,9 @@ def _damage_condition(
         command = f"holdfast volumes snapshots {volume.pod}"
         if last_good_snapshot(view, volume) is None:
             text += ". It has snapshots, but none is known to be from before the damage"
-    return affecting(view, Code.VOLUME_DAMAGED, subject, launch_failure.first, text, command)
+    return make_instance_condition(
+        view, ConditionCode.VOLUME_DAMAGED, subject, launch_failure.first, text, command
+    )
 
 
 def last_good_snapshot(view: View, volume: ReplicatedVolume) -> Snapshot | None:
@@ -65,7 +67,7 @@ def last_good_snapshot(view: View, volume: ReplicatedVolume) -> Snapshot | None:
 
 def _known_good_until(view: View, volume: ReplicatedVolume) -> float | None:
     """Return the latest time before the fault at which the volume is known to have worked."""
-    evidence = damage(view, volume)
+    evidence = find_damage(view, volume)
     if evidence is None:
         loop = crash_loop(view, view.pods.get(volume.pod))
         return loop.since if loop is not None else None
@@ -75,12 +77,12 @@ def _known_good_until(view: View, volume: ReplicatedVolume) -> float | None:
     good_times = [
         snapshot.at
         for snapshot in _kept_snapshots(view, volume)
-        if snapshot.name.startswith(SCHEDULED) and snapshot.at < launch_failure.at
+        if snapshot.name.startswith(SCHEDULED_PREFIX) and snapshot.at < launch_failure.at
     ]
     # The volume also worked until its executor first reported a fault, or else last reported.
     measurement = view.evidence.volumes.get(volume.id)
     if measurement is not None:
-        worked_until = measurement.fault.since if measurement.fault else measurement.heard
+        worked_until = measurement.fault.since if measurement.fault else measurement.reported_at
         good_times.append(min(worked_until, launch_failure.first))
     return max(good_times, default=None)
 

@@ -9,14 +9,14 @@ is a fault that operators are shown. `summary.py` calls it with the view, a snap
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from holdfast.core.conditions.codes import CRITICAL, Code
-from holdfast.core.conditions.condition import Condition, instance
+from holdfast.core.conditions.codes import CRITICAL, ConditionCode
+from holdfast.core.conditions.condition import Condition, instance_subject
 from holdfast.core.conditions.crash_loop import crash_loop
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.conditions.plans import next_decommission_step
 from holdfast.core.plans.derive import DECOMMISSION
 from holdfast.core.records.pods import Pod
-from holdfast.core.tasks.cause import how_failed
+from holdfast.core.tasks.cause import describe_failures
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 
@@ -42,11 +42,11 @@ def of_decommission(view: View) -> Iterator[Condition]:
     obstacle = _find_obstacle(view, pod)
     if obstacle is None:
         return
-    subject = instance(pod.name)
+    subject = instance_subject(pod.name)
     text = f"{pod.name} is to be removed, and cannot finish its last steps: {obstacle.why}"
     command = f"holdfast plan show {DECOMMISSION}"
-    yield affecting(
-        view, Code.PLAN_STUCK, subject, obstacle.since, text, command, CRITICAL, data=_DATA
+    yield make_instance_condition(
+        view, ConditionCode.PLAN_STUCK, subject, obstacle.since, text, command, CRITICAL, data=_DATA
     )
 
 
@@ -55,7 +55,7 @@ def _find_obstacle(view: View, pod: Pod) -> _RemovalObstacle | None:
     reservation = pod.reservation
     if reservation is None or not pod.tasks:
         return None
-    if pod.name in view.upkeep.going:
+    if pod.name in view.maintenance.may_go_down:
         return None  # Its agent is in a Mesos maintenance, or the master has no report on it yet.
 
     host = reservation.hostname
@@ -65,13 +65,13 @@ def _find_obstacle(view: View, pod: Pod) -> _RemovalObstacle | None:
             return _RemovalObstacle(f"its agent {host} was marked gone", task.since)
         if task.uncertain and not pod.has_live_tasks:
             return _RemovalObstacle(unreachable, task.since)
-    agent_lost_since = view.away.get(reservation.agent_id)
+    agent_lost_since = view.unreachable_agents.get(reservation.agent_id)
     if agent_lost_since is not None and not pod.has_live_tasks:
         return _RemovalObstacle(unreachable, agent_lost_since)
 
     if pod.name in view.paused:
         return _RemovalObstacle("it is paused", max(task.since for task in pod.tasks))
     loop = crash_loop(view, pod)
-    if loop is not None and loop.is_lasting(view.at):
-        return _RemovalObstacle(how_failed(loop.task), loop.since)
+    if loop is not None and loop.is_lasting(view.taken_at):
+        return _RemovalObstacle(describe_failures(loop.task), loop.since)
     return None

@@ -9,8 +9,8 @@ snapshot of the service.
 
 from collections.abc import Iterator
 
-from holdfast.core.conditions.codes import CRITICAL, Code
-from holdfast.core.conditions.condition import About, Condition, Subject, condition
+from holdfast.core.conditions.codes import CRITICAL, ConditionCode
+from holdfast.core.conditions.condition import Condition, Subject, SubjectType, make_condition
 from holdfast.core.view import View
 from holdfast.core.volumes.duplicate import Duplicate
 
@@ -19,14 +19,14 @@ def of_duplicates(view: View) -> Iterator[Condition]:
     """Yield one condition for each host that offers duplicates."""
     duplicates_by_host: dict[str, list[Duplicate]] = {}
     for duplicate in view.duplicates.values():
-        is_being_destroyed = duplicate.id in view.intents
+        is_being_destroyed = duplicate.id in view.destroy_intents
         if is_being_destroyed:
             continue
         if duplicate.may_be_the_original(view.pods):
             # The recorded host has the wrong data. The instance's own condition reports that, and
             # names the duplicate.
             continue
-        duplicates_by_host.setdefault(duplicate.where, []).append(duplicate)
+        duplicates_by_host.setdefault(duplicate.host_label, []).append(duplicate)
     for host, duplicates in sorted(duplicates_by_host.items()):
         yield _condition_of_host(view, host, duplicates)
 
@@ -46,11 +46,11 @@ def _condition_of_host(view: View, host: str, duplicates: list[Duplicate]) -> Co
     text = _describe(most_urgent, instance_waits)
     if len(duplicates) > 1:
         text += f". `holdfast volumes list` shows {len(duplicates) - 1} more on {host}"
-    code = Code.RESERVATION_DUPLICATED
+    code = ConditionCode.RESERVATION_DUPLICATED
     severity = CRITICAL if instance_waits else code.severity
     since = min(duplicate.since for duplicate in duplicates)
-    subject = Subject(About.AGENT, host)
-    return condition(code, subject, since, text, "holdfast volumes list", severity)
+    subject = Subject(SubjectType.AGENT, host)
+    return make_condition(code, subject, since, text, "holdfast volumes list", severity)
 
 
 def _instance_waits_for_agent(view: View, duplicate: Duplicate) -> bool:
@@ -58,14 +58,14 @@ def _instance_waits_for_agent(view: View, duplicate: Duplicate) -> bool:
     pod = view.pods.get(duplicate.pod)
     if pod is None or pod.reservation is None:
         return False
-    agent_is_unreachable = pod.reservation.agent_id in view.away
+    agent_is_unreachable = pod.reservation.agent_id in view.unreachable_agents
     return duplicate.may_replace_agent_of(pod) and agent_is_unreachable
 
 
 def _describe(duplicate: Duplicate, instance_waits: bool) -> str:
-    offering_host = duplicate.where
-    recorded_host = duplicate.recorded_where
-    text = f"{offering_host} offers {duplicate.what}, which is recorded on {recorded_host}"
+    offering_host = duplicate.host_label
+    recorded_host = duplicate.recorded_host_label
+    text = f"{offering_host} offers {duplicate.description}, which is recorded on {recorded_host}"
     if instance_waits:
         text += f". {duplicate.pod} waits for {recorded_host}, which is unreachable"
     return (

@@ -13,13 +13,23 @@ it with the view, a snapshot of the service.
 
 from collections.abc import Iterator, Sequence
 
-from holdfast.core.conditions.codes import CRITICAL, INFO, Code
-from holdfast.core.conditions.condition import SERVICE, About, Condition, Subject, condition
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.codes import CRITICAL, INFO, ConditionCode
+from holdfast.core.conditions.condition import (
+    SERVICE,
+    Condition,
+    Subject,
+    SubjectType,
+    make_condition,
+)
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.conditions.instance_state import recorded_instances
 from holdfast.core.conditions.move_advice import command_to_encrypt
 from holdfast.core.conditions.name_lists import join_shortened
-from holdfast.core.instances.encryption import missing_source, not_as_asked, to_unlock
+from holdfast.core.instances.encryption import (
+    volumes_to_unlock,
+    volumes_with_other_encryption,
+    why_no_key_for_new_volume,
+)
 from holdfast.core.instances.volumes import RetiredVolume, retired_volumes, volumes_of
 from holdfast.core.progress.last_copy import command_to_free, last_copies
 from holdfast.core.records.pods import Pod
@@ -48,15 +58,15 @@ def _of_missing_keys(view: View, pod: Pod, spec: PodSpec | None) -> Iterator[Con
 
     The condition is critical if the instance is not running. `spec` is None for a removed pod type.
     """
-    code = Code.VOLUME_KEY_MISSING
-    for volume, encryption in to_unlock(volumes_of(view, pod), spec):
+    code = ConditionCode.VOLUME_KEY_MISSING
+    for volume, encryption in volumes_to_unlock(volumes_of(view, pod), spec):
         # The view gets a key one step after the volume's first launch, or after the request to copy
         # the key of a cloned volume from its origin. Until then, the key is not missing.
         is_first_launch = encryption.new and pod.has_live_tasks
         is_copied_from_origin = encryption.origin and not encryption.secret
         if (is_first_launch or is_copied_from_origin) and volume.id not in view.shortage.keys.known:
             continue
-        why = view.missing_key(volume.id, encryption)
+        why = view.why_key_missing(volume.id, encryption)
         if not why:
             continue
         if pod.has_live_tasks:
@@ -66,25 +76,27 @@ def _of_missing_keys(view: View, pod: Pod, spec: PodSpec | None) -> Iterator[Con
         else:
             effect = "cannot start"
             severity = CRITICAL
-        subject = Subject(About.VOLUME, volume.path, pod.name)
+        subject = Subject(SubjectType.VOLUME, volume.path, pod.name)
         text = f"{pod.name} {effect} without the key of its volume {volume.path}: {why}"
         command = f"holdfast explain {pod.name}"
-        yield affecting(view, code, subject, _shortage_since(view), text, command, severity)
+        yield make_instance_condition(
+            view, code, subject, _shortage_since(view), text, command, severity
+        )
 
 
 def _of_unavailable_new_keys(view: View, spec: PodSpec) -> Iterator[Condition]:
     """Yield a condition if a new volume of the pod type could not get a key."""
     if not spec.count:
         return
-    why = missing_source(view.shortage.keys, spec.all_volumes)
+    why = why_no_key_for_new_volume(view.shortage.keys, spec.all_volumes)
     if not why:
         return
     # The data of a replicated volume, which outlives its agent, is only copied in a conversion.
     copied = "converted" if spec.data_outlives_agent else "moved"
     text = f"no instance of {spec.type} can be added, replaced or {copied}: it waits {why}"
-    subject = Subject(About.POD, spec.type)
+    subject = Subject(SubjectType.POD, spec.type)
     since = _shortage_since(view)
-    yield condition(Code.VOLUME_KEY_MISSING, subject, since, text, "holdfast explain")
+    yield make_condition(ConditionCode.VOLUME_KEY_MISSING, subject, since, text, "holdfast explain")
 
 
 def _of_pending_encryption(view: View, spec: PodSpec) -> Iterator[Condition]:
@@ -109,16 +121,22 @@ def _of_pending_encryption(view: View, spec: PodSpec) -> Iterator[Condition]:
     if retired:
         descriptions = [f"{entry.volume.id} of {entry.pod}" for entry in retired]
         problems.append(f"retired volumes have data that is not encrypted: {_join(descriptions)}")
-    subject = Subject(About.POD, spec.type)
+    subject = Subject(SubjectType.POD, spec.type)
     text = "; ".join(problems)
-    yield affecting(
-        view, Code.ENCRYPTION_PENDING, subject, view.begun, text, command, instances=names
+    yield make_instance_condition(
+        view,
+        ConditionCode.ENCRYPTION_PENDING,
+        subject,
+        view.core_started_at,
+        text,
+        command,
+        instances=names,
     )
 
 
 def _lacks_encryption(view: View, pod: Pod, spec: PodSpec) -> bool:
     """Return whether svc.yml asks for an encryption that a volume of the instance does not have."""
-    differing_volumes = not_as_asked(spec, volumes_of(view, pod))
+    differing_volumes = volumes_with_other_encryption(spec, volumes_of(view, pod))
     return any(spec.encryptions[volume.path] for volume in differing_volumes)
 
 
@@ -140,7 +158,7 @@ def _of_key_copies(view: View) -> Iterator[Condition]:
 
     A key that is derived from a secret needs no copy.
     """
-    code = Code.VOLUME_KEYS_NOT_COPIED
+    code = ConditionCode.VOLUME_KEYS_NOT_COPIED
     since = _shortage_since(view)
     keys = {
         volume_id: key
@@ -153,7 +171,7 @@ def _of_key_copies(view: View) -> Iterator[Condition]:
         if copying_ids := sorted(volume_id for volume_id, key in keys.items() if key.copying):
             places = " and ".join(view.shortage.keys.places)
             text = f"the keys of {_join(copying_ids)} are being brought up to date in {places}"
-            yield condition(code, SERVICE, since, text, "", INFO)
+            yield make_condition(code, SERVICE, since, text, "", INFO)
         return
 
     without_copy = [id_ for id_ in failed_ids if not keys[id_].shredded and not keys[id_].missing]
@@ -166,12 +184,12 @@ def _of_key_copies(view: View) -> Iterator[Condition]:
         why = keys[shredded[0]].uncopied
         problems.append(f"the shredded keys of {_join(shredded)} may still have a copy: {why}")
     if problems:
-        yield condition(code, SERVICE, since, "; ".join(problems), "")
+        yield make_condition(code, SERVICE, since, "; ".join(problems), "")
 
 
 def _shortage_since(view: View) -> float:
     """Return since when keys or secrets are lacking, or else when this scheduler began its work."""
-    return view.short_since or view.begun
+    return view.shortage_changed_at or view.core_started_at
 
 
 def _join(names: Sequence[str]) -> str:

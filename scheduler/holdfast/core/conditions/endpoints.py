@@ -12,16 +12,16 @@ process.
 
 from collections.abc import Collection, Iterator
 
-from holdfast.core.conditions.codes import INFO, Code
+from holdfast.core.conditions.codes import INFO, ConditionCode
 from holdfast.core.conditions.condition import (
     DEFINITION,
-    About,
     Condition,
     Subject,
-    condition,
-    instance,
+    SubjectType,
+    instance_subject,
+    make_condition,
 )
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.pods import Pod
@@ -45,14 +45,16 @@ def of_endpoints(
     `down_on_purpose` names the instances that are stopped or restarting without a failure.
     """
     # A clash is a name that is not resolved, because something else has the same name.
-    distinct_clash_texts = dict.fromkeys(view.clashes.values())
+    distinct_clash_texts = dict.fromkeys(view.name_clashes.values())
     for text in distinct_clash_texts:
-        yield condition(Code.NAME_CLASH, DEFINITION, view.begun, text, "holdfast endpoints")
+        yield make_condition(
+            ConditionCode.NAME_CLASH, DEFINITION, view.core_started_at, text, "holdfast endpoints"
+        )
     for spec in view.service.endpoints:
         yield from _of_failing_on_change(view, vitals, spec)
         if spec.role is None:
             continue
-        role = view.roles.get(spec.name)
+        role = view.endpoint_roles.get(spec.name)
         if role is None:
             yield from _of_unknown_leader(view, spec)
         else:
@@ -62,25 +64,27 @@ def of_endpoints(
 
 def _of_failing_on_change(view: View, vitals: Vitals, spec: EndpointSpec) -> Iterator[Condition]:
     """Yield a condition if the shell command that publishes the addresses keeps failing."""
-    failure = vitals.announcements.get((view.service.name, spec.name))
-    if failure is None or view.at - failure.since < PATIENCE_SECONDS:
+    failure = vitals.failing_announcements.get((view.service.name, spec.name))
+    if failure is None or view.taken_at - failure.since < PATIENCE_SECONDS:
         return
     subject = _subject(spec)
     text = f"`on-change` of {subject} fails: {failure.why}"
-    yield condition(Code.ON_CHANGE_FAILS, subject, failure.since, text, _show_command(spec))
+    yield make_condition(
+        ConditionCode.ON_CHANGE_FAILS, subject, failure.since, text, _show_command(spec)
+    )
 
 
 def _of_unknown_leader(view: View, spec: EndpointSpec) -> Iterator[Condition]:
     """Yield the condition of an endpoint whose instances have not all been asked yet."""
-    if view.deployed is None:
+    if view.deployed_config_id is None:
         return  # The first deployment is still under way.
-    if view.waiting_commands():
+    if view.commands_awaiting_permission():
         return  # The `role` check may lack the permission to run, which has its own condition.
-    code = Code.LEADER_UNKNOWN
+    code = ConditionCode.LEADER_UNKNOWN
     subject = _subject(spec)
     text = f"{subject}: not all instances have been asked yet whether they lead"
-    severity = INFO if view.at - view.begun < PATIENCE_SECONDS else code.severity
-    yield condition(code, subject, view.begun, text, _show_command(spec), severity)
+    severity = INFO if view.taken_at - view.core_started_at < PATIENCE_SECONDS else code.severity
+    yield make_condition(code, subject, view.core_started_at, text, _show_command(spec), severity)
 
 
 def _of_leader(
@@ -97,14 +101,20 @@ def _of_leader(
             f"{subject}: {role.withheld[0]} gets the clients when {role.elected}, the last leader,"
             f" {awaited_event}"
         )
-        yield condition(Code.LEADER_MISSING, subject, role.since, text, "", INFO)
+        yield make_condition(ConditionCode.LEADER_MISSING, subject, role.since, text, "", INFO)
     elif role.withheld:
-        text = role.alarm(spec.name)
+        text = role.withheld_warning(spec.name)
         command = f"{_show_command(spec)} --leader INSTANCE"
-        yield affecting(
-            view, Code.LEADER_DISPUTED, subject, role.since, text, command, instances=role.withheld
+        yield make_instance_condition(
+            view,
+            ConditionCode.LEADER_DISPUTED,
+            subject,
+            role.since,
+            text,
+            command,
+            instances=role.withheld,
         )
-    elif role.leader is None and view.deployed is not None and spec.pod is not None:
+    elif role.leader is None and view.deployed_config_id is not None and spec.pod is not None:
         yield _no_leader_condition(view, subject, spec.pod, role, down_on_purpose)
 
 
@@ -119,7 +129,9 @@ def _awaited_from_last_leader(
     if last_leader is None or role.leader or len(role.withheld) != 1:
         return None
     # A restore from a backup may begin with any instance, even with a leader from earlier times.
-    takes_part_in_restore = last_leader.source is not None or last_leader.home is not None
+    takes_part_in_restore = (
+        last_leader.restore_source is not None or last_leader.address_before_restore is not None
+    )
     if last_leader.name in down_on_purpose and takes_part_in_restore:
         return "is restored and follows it"
     # The last leader has said that it does not lead, but an answer during its start does not count.
@@ -137,25 +149,27 @@ def _no_leader_condition(
     view: View, subject: Subject, pod_type: str, role: RoleStatus, down_on_purpose: Collection[str]
 ) -> Condition:
     """Return the condition of an endpoint without a leader. It is INFO while that is expected."""
-    code = Code.LEADER_MISSING
+    code = ConditionCode.LEADER_MISSING
     text = f"{subject}: no instance is the leader"
     if role.elected:
         text += f"; {role.elected} was the last"
     names = [f"{pod_type}-{index}" for index in range(view.service.pod(pod_type).count)]
     candidates = [name for name in names if name not in down_on_purpose]
     # An update that adds a `role` may also add the program that answers the check.
-    is_role_being_added = role.elected is None and view.deployed != view.target_id
+    is_role_being_added = role.elected is None and view.deployed_config_id != view.target_id
     if is_role_being_added or not candidates:
-        return condition(code, subject, role.since, text, "", INFO)
+        return make_condition(code, subject, role.since, text, "", INFO)
 
     # The time for an election begins when enough instances have started. One instance is enough,
     # except for the first election, which may need all instances.
     start_times = [_clean_start_time(view.pods.get(name)) for name in candidates]
     election_possible_since = min(start_times) if role.elected else max(start_times)
     since = max(role.since, election_possible_since)
-    severity = INFO if view.at - since < PATIENCE_SECONDS else code.severity
+    severity = INFO if view.taken_at - since < PATIENCE_SECONDS else code.severity
     instance_with_logs = role.elected or f"{pod_type}-0"
-    return condition(code, subject, since, text, f"holdfast logs {instance_with_logs}", severity)
+    return make_condition(
+        code, subject, since, text, f"holdfast logs {instance_with_logs}", severity
+    )
 
 
 def _clean_start_time(pod: Pod | None) -> float:
@@ -164,7 +178,9 @@ def _clean_start_time(pod: Pod | None) -> float:
     A restart after a failure also returns 0, so that a crash does not give the election more time.
     """
     tasks = pod.tasks if pod is not None else ()
-    return min((task.since for task in tasks if task.running and not task.failures), default=0.0)
+    return min(
+        (task.since for task in tasks if task.running and not task.failure_count), default=0.0
+    )
 
 
 def _of_silent_instances(view: View, spec: EndpointSpec, role: RoleStatus) -> Iterator[Condition]:
@@ -173,13 +189,13 @@ def _of_silent_instances(view: View, spec: EndpointSpec, role: RoleStatus) -> It
     The condition is a warning after PATIENCE_SECONDS. An instance that has answered before is shown
     earlier, as INFO, because its machine may be dead.
     """
-    code = Code.ROLE_UNANSWERED
+    code = ConditionCode.ROLE_UNANSWERED
     for name, silent_since in role.silent.items():
         pod = view.pods.get(name)
-        if pod is None or pod.deployed is None or name in view.upkeep.down:
+        if pod is None or pod.deployed_config_id is None or name in view.maintenance.down:
             continue
-        silent_seconds = view.at - silent_since
-        has_answered_before = name in role.lapsed
+        silent_seconds = view.taken_at - silent_since
+        has_answered_before = name in role.stopped_answering
         if silent_seconds < (SINGLE_MISS_SECONDS if has_answered_before else PATIENCE_SECONDS):
             continue
         text = (
@@ -188,11 +204,13 @@ def _of_silent_instances(view: View, spec: EndpointSpec, role: RoleStatus) -> It
         )
         command = f"holdfast logs {name}"
         severity = code.severity if silent_seconds >= PATIENCE_SECONDS else INFO
-        yield affecting(view, code, instance(name), silent_since, text, command, severity)
+        yield make_instance_condition(
+            view, code, instance_subject(name), silent_since, text, command, severity
+        )
 
 
 def _subject(spec: EndpointSpec) -> Subject:
-    return Subject(About.ENDPOINT, spec.name)
+    return Subject(SubjectType.ENDPOINT, spec.name)
 
 
 def _show_command(spec: EndpointSpec) -> str:

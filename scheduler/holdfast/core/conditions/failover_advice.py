@@ -15,9 +15,9 @@ from typing import NamedTuple
 from holdfast.core.conditions.codes import CRITICAL, ERROR, Severity
 from holdfast.core.conditions.storage import LIST_VOLUMES_COMMAND
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.plans.derive import RECOVERY, paused_recovery
-from holdfast.core.recovery.decision import Choice, RecoveryDecision
-from holdfast.core.replicated.supply import why_unusable
+from holdfast.core.plans.derive import RECOVERY, find_recovery_pause
+from holdfast.core.recovery.decision import RecoveryChoice, RecoveryDecision
+from holdfast.core.replicated.supply import why_volumes_unusable
 from holdfast.core.view import View
 
 
@@ -37,11 +37,11 @@ def failover_advice(view: View, decision: RecoveryDecision) -> FailoverAdvice:
     name = decision.pod
     text = f"{name}: {decision.reason}"
     severity = CRITICAL
-    if decision.choice is Choice.FAILOVER:
+    if decision.choice is RecoveryChoice.FAILOVER:
         # After its semicolon, the reason gives the time of the failover. The suffix replaces that.
         text = text.partition("; ")[0] + pending_failover_suffix(view, name)
         severity = ERROR
-    if why_unusable(view.replicas, view.pods.get(name)):
+    if why_volumes_unusable(view.replicas, view.pods.get(name)):
         # No agent could attach the volumes now, so a failover would not help.
         return FailoverAdvice(text, LIST_VOLUMES_COMMAND, severity)
     return FailoverAdvice(text, failover_command(view, name), severity)
@@ -52,7 +52,7 @@ def failover_command(view: View, name: str) -> str:
 
     While the recovery is paused, it refuses the failover of an instance that may still run.
     """
-    paused_plan_and_phase = paused_recovery(view.orders.get(RECOVERY), name)
+    paused_plan_and_phase = find_recovery_pause(view.plan_overrides.get(RECOVERY), name)
     pod = view.pods.get(name)
     may_still_run = pod is not None and not all(task.dead for task in pod.tasks)
     if paused_plan_and_phase and may_still_run:
@@ -62,13 +62,13 @@ def failover_command(view: View, name: str) -> str:
 
 def pending_failover_suffix(view: View, name: str) -> str:
     """Return ". " and a sentence on the instance's scheduled failover, or "" without one."""
-    decision = view.verdicts.get(name)
-    if decision is None or decision.choice is not Choice.FAILOVER:
+    decision = view.recovery_decisions.get(name)
+    if decision is None or decision.choice is not RecoveryChoice.FAILOVER:
         return ""
-    if why := why_unusable(view.replicas, view.pods.get(name)):
+    if why := why_volumes_unusable(view.replicas, view.pods.get(name)):
         return f". Its failover has to wait: {why}"
     deadline = decision.deadline or 0.0
-    seconds_left = deadline - view.at
+    seconds_left = deadline - view.taken_at
     if seconds_left <= 0:
         return ". Its failover is due"
     moment = datetime.fromtimestamp(deadline, UTC)

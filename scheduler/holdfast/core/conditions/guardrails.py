@@ -15,28 +15,28 @@ the view, a snapshot of the service. The compliance report uses `running_breache
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
-from holdfast.core.backups.faults import last_made
-from holdfast.core.conditions.codes import Code
+from holdfast.core.backups.unreliable import last_backup_time
+from holdfast.core.conditions.codes import ConditionCode
 from holdfast.core.conditions.condition import (
     DEFINITION,
     SCHEDULER,
-    About,
     Condition,
     Subject,
-    condition,
+    SubjectType,
+    make_condition,
 )
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.conditions.move_advice import command_to_encrypt
 from holdfast.core.conditions.name_lists import join_shortened
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.instances.encryption import EncryptionState, state_of
+from holdfast.core.instances.encryption import EncryptionState, encryption_state_of
 from holdfast.core.instances.volumes import retired_volumes, volumes_of
-from holdfast.core.placement.guardrails import spreads
+from holdfast.core.placement.guardrails import required_spreads
 from holdfast.core.progress.last_copy import command_to_free, last_copies
 from holdfast.core.records.causes import CauseCode
-from holdfast.core.records.index import values_at
+from holdfast.core.records.index import placement_values
 from holdfast.core.records.reservations import Reservation
-from holdfast.core.replicated.guardrails import of_pool
+from holdfast.core.replicated.guardrails import pool_breaches
 from holdfast.core.view import View
 from holdfast.core.volumes.taken import taken_disk
 from holdfast.service.admission.guardrails import of_records
@@ -62,11 +62,11 @@ _COMPLIANCE_COMMAND = "holdfast compliance"
 def of_guardrails(view: View) -> Iterator[Condition]:
     """Yield one condition for each guardrail that the service is known to break."""
     guardrails = view.guardrails
-    since = max(view.begun, view.policy_changed)
+    since = max(view.core_started_at, view.policy_changed_at)
     unknown_class = guardrails.unknown
     if unknown_class is not None:
         text = f"nothing new is placed or copied, and all keeps running: {unknown_class.message}"
-        yield condition(Code.DATA_CLASS_UNKNOWN, DEFINITION, since, text, "")
+        yield make_condition(ConditionCode.DATA_CLASS_UNKNOWN, DEFINITION, since, text, "")
     if guardrails.policy == NO_POLICY:
         return
     yield from _of_image_rules(view, since)
@@ -90,8 +90,10 @@ def _of_image_rules(view: View, since: float) -> Iterator[Condition]:
         for rule, text in image_faults(spec, image_rules):
             first_text_by_rule.setdefault(rule, text)
     for rule, text in first_text_by_rule.items():
-        subject = Subject(About.GUARDRAIL, rule)
-        yield condition(Code.GUARDRAIL_BROKEN, subject, since, text, _COMPLIANCE_COMMAND)
+        subject = Subject(SubjectType.GUARDRAIL, rule)
+        yield make_condition(
+            ConditionCode.GUARDRAIL_BROKEN, subject, since, text, _COMPLIANCE_COMMAND
+        )
 
 
 def _broken_rule_condition(
@@ -110,9 +112,15 @@ def _broken_rule_condition(
         quoted = [f"`{command}`" for command in commands]
         text += f". To fix it, type {join_shortened(quoted, MAX_ITEMS_SHOWN, before_rest=', ')}"
     first_command = commands[0] if commands else _COMPLIANCE_COMMAND
-    subject = Subject(About.GUARDRAIL, rule)
-    return affecting(
-        view, Code.GUARDRAIL_BROKEN, subject, since, text, first_command, instances=sorted(names)
+    subject = Subject(SubjectType.GUARDRAIL, rule)
+    return make_instance_condition(
+        view,
+        ConditionCode.GUARDRAIL_BROKEN,
+        subject,
+        since,
+        text,
+        first_command,
+        instances=sorted(names),
     )
 
 
@@ -122,11 +130,13 @@ def of_policy_file(views: Collection[View], now: float) -> Iterator[Condition]:
     policy = next((view.policy_in_force for view in views), None)
     if policy is None:
         return
-    why_unusable = policy.trouble
+    why_unusable = policy.file_problem
     if not why_unusable or now - policy.since < POLICY_FILE_GRACE_SECONDS:
         return
     effect = "no policy is in force" if policy.site.lost else "the previous policy stays in force"
-    yield condition(Code.POLICY_UNUSABLE, SCHEDULER, policy.since, f"{effect}: {why_unusable}", "")
+    yield make_condition(
+        ConditionCode.POLICY_UNUSABLE, SCHEDULER, policy.since, f"{effect}: {why_unusable}", ""
+    )
 
 
 def running_breaches(view: View) -> list[Breach]:
@@ -140,11 +150,11 @@ def running_breaches(view: View) -> list[Breach]:
         if breach.rule not in broken_by_definition:
             all_breaches.append(breach)
     # The repository to which the scheduler copies its own records must be allowed, too.
-    all_breaches += of_records(service, guardrails.policy, view.policy.records)
+    all_breaches += of_records(service, guardrails.policy, view.admission_policy.records)
     if not guardrails.applies or guardrails.unknown is not None:
         return all_breaches  # The remaining guardrails need a known data class.
 
-    all_breaches += _outside(view)
+    all_breaches += _instances_outside_regions(view)
     all_breaches += _retired_volumes_outside_regions(view)
     all_breaches += _volumes_in_forbidden_storage(view)
     all_breaches += _storages_with_too_few_copies(view)
@@ -164,7 +174,7 @@ def _unknown_if_being_destroyed(view: View, breach: Breach) -> Breach:
     The volume may already be gone. If the destruction hangs, that has its own condition.
     """
     volume_id = breach.what
-    if volume_id not in view.intents:
+    if volume_id not in view.destroy_intents:
         return breach
     text = f"volume {volume_id} is being destroyed, and Mesos has not confirmed that yet"
     return replace(breach, message=text, commands=(), unknown=True)
@@ -191,7 +201,7 @@ def _reservations(view: View, pod_type: str | None = None) -> dict[str, Reservat
     return reservations
 
 
-def _outside(view: View) -> Iterator[Breach]:
+def _instances_outside_regions(view: View) -> Iterator[Breach]:
     """Yield a breach for each instance whose agent is in a forbidden region."""
     guardrails = view.guardrails
     for name, reservation in _reservations(view).items():
@@ -221,7 +231,7 @@ def _retired_volumes_outside_regions(view: View) -> Iterator[Breach]:
             yield replace(
                 breach,
                 message=f"the retired volume {volume.id} is on {host}: {breach.message}",
-                pod=retired.former.type,
+                pod=retired.former_record.type,
                 what=volume.id,
                 instances=(retired.pod,),
                 commands=(command_to_free(volume.id, last_copies_by_id),),
@@ -263,7 +273,7 @@ def _storages_with_too_few_copies(view: View) -> Iterator[Breach]:
         volume.storage for volume in volumes if not volume.foreign and volume.left is None
     }
     for storage in sorted(storages_in_use):
-        yield from of_pool(guardrails, view.replicas, storage)
+        yield from pool_breaches(guardrails, view.replicas, storage)
         storage_state = view.replicas.storages.get(storage)
         if storage_state is not None and storage_state.pool is not None:
             continue
@@ -282,7 +292,7 @@ def _unencrypted_instances(view: View) -> Iterator[Breach]:
     requirement = _encryption_requirement(view)
     for name in sorted(view.pods, key=type_and_index):
         pod = view.pods[name]
-        states = [state_of(volume) for volume in volumes_of(view, pod)]
+        states = [encryption_state_of(volume) for volume in volumes_of(view, pod)]
         has_volume_without_record = len(states) < len(pod.volume_ids)
         breach = Breach(Rule.ENCRYPTION_AT_REST, "", pod=type_of(name), instances=(name,))
         if EncryptionState.PLAIN in states:
@@ -322,11 +332,11 @@ def _too_narrow_spread(view: View, spec: PodSpec) -> Iterator[Breach]:
     spread is not reported here.
     """
     reservations = _reservations(view, spec.type)
-    for rule, field, required_count in spreads(view.guardrails, spec):
+    for rule, field, required_count in required_spreads(view.guardrails, spec):
         # For each agent or zone, the first instance there. Only the other instances need to move.
         first_instance_by_value: dict[tuple[str, ...], str] = {}
         for name, reservation in reservations.items():
-            if values := values_at(reservation, field):
+            if values := placement_values(reservation, field):
                 first_instance_by_value.setdefault(values, name)
         present_count = len(first_instance_by_value)
         if present_count >= required_count or required_count > spec.count:
@@ -359,14 +369,18 @@ def _too_old_backups(view: View, spec: PodSpec) -> Iterator[Breach]:
     }
     if not max_age_seconds or not spec.volume_paths or not backup_by_plan:
         return
-    records = {plan: record for plan, record in view.backups.items() if plan in backup_by_plan}
+    records = {
+        plan: record for plan, record in view.backup_records.items() if plan in backup_by_plan
+    }
     # By the name of each late instance, when its newest backup began; 0 if it has no backup.
     late: dict[str, float] = {}
     for index in range(spec.count):
         name = f"{spec.type}-{index}"
-        times = (last_made(backup_by_plan[plan], record, name) for plan, record in records.items())
+        times = (
+            last_backup_time(backup_by_plan[plan], record, name) for plan, record in records.items()
+        )
         newest = max(times, default=0.0)
-        if view.at - newest > max_age_seconds:
+        if view.taken_at - newest > max_age_seconds:
             late[name] = newest
     if not late:
         return
@@ -374,10 +388,10 @@ def _too_old_backups(view: View, spec: PodSpec) -> Iterator[Breach]:
     names = list(late)
     oldest = min(late.values())
     which = f"that of {names[0]} is" if len(names) == 1 else "the oldest is"
-    state = f"{which} {duration(view.at - oldest)} old" if oldest else "there is none"
+    state = f"{which} {duration(view.taken_at - oldest)} old" if oldest else "there is none"
     shown_names = join_shortened(names, MAX_ITEMS_SHOWN, before_rest=", ")
     has_ever_succeeded = any(record.made for record in records.values())
-    added_at = min((record.since for record in records.values()), default=view.at)
+    added_at = min((record.since for record in records.values()), default=view.taken_at)
     first_backup = next(iter(backup_by_plan.values()))
     yield Breach(
         Rule.MAX_BACKUP_AGE,
@@ -386,5 +400,5 @@ def _too_old_backups(view: View, spec: PodSpec) -> Iterator[Breach]:
         pod=spec.type,
         instances=tuple(names),
         commands=(f"holdfast backup now {first_backup.name}",),
-        unknown=not has_ever_succeeded and view.at - added_at <= max_age_seconds,
+        unknown=not has_ever_succeeded and view.taken_at - added_at <= max_age_seconds,
     )

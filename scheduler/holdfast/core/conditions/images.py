@@ -15,11 +15,11 @@ An operator silences both warnings by listing the path under `scratch` in svc.ym
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from holdfast.core.conditions.codes import INFO, Code
-from holdfast.core.conditions.condition import About, Condition, Subject
-from holdfast.core.conditions.data import affecting
-from holdfast.core.conditions.evidence_age import running_since
+from holdfast.core.conditions.codes import INFO, ConditionCode
+from holdfast.core.conditions.condition import Condition, Subject, SubjectType
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.conditions.instance_state import recorded_instances
+from holdfast.core.conditions.missing_reports import running_since
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.launch.executor_release import release_of
 from holdfast.core.records.pods import Pod
@@ -63,7 +63,7 @@ def _launched_specs(view: View, spec: PodSpec, pods: Sequence[Pod]) -> dict[str,
     for pod in pods:
         for task in pod.tasks:
             if task.running and task.config_id not in launched_specs:
-                launched = view.launched_as(pod, task)
+                launched = view.spec_at_launch(pod, task)
                 launched_specs[task.config_id] = replace(launched, scratch=spec.scratch)
     return launched_specs
 
@@ -91,13 +91,15 @@ def _of_uncovered_paths(
     if not task_by_instance:
         return
     names = list(task_by_instance)
-    oldest_task = min(task_by_instance.values(), key=lambda task: task.launched)
+    oldest_task = min(task_by_instance.values(), key=lambda task: task.launched_at)
     text = text_by_config_id[oldest_task.config_id]
-    code = Code.DATA_OUTSIDE_VOLUME
+    code = ConditionCode.DATA_OUTSIDE_VOLUME
     severity = code.severity if loses_data else INFO
     data = f"{code.data} {rescue(min(names))}." if loses_data else ""
-    subject = Subject(About.POD, spec.type)
-    yield affecting(view, code, subject, oldest_task.launched, text, "", severity, names, data)
+    subject = Subject(SubjectType.POD, spec.type)
+    yield make_instance_condition(
+        view, code, subject, oldest_task.launched_at, text, "", severity, names, data
+    )
 
 
 def _of_empty_volumes(view: View, spec: PodSpec, pods: Sequence[Pod]) -> Iterator[Condition]:
@@ -114,11 +116,13 @@ def _of_empty_volumes(view: View, spec: PodSpec, pods: Sequence[Pod]) -> Iterato
         f"{min(names)} runs, but has written no file to {paths}. Check where {spec.image}"
         " keeps its data"
     )
-    code = Code.VOLUME_UNUSED
+    code = ConditionCode.VOLUME_UNUSED
     # If only shell commands of svc.yml say where the data goes, empty volumes are less suspicious.
     severity = code.severity if relies_on_image(spec) else INFO
     since = min(since_by_instance.values())
-    yield affecting(view, code, Subject(About.POD, spec.type), since, text, "", severity, names)
+    yield make_instance_condition(
+        view, code, Subject(SubjectType.POD, spec.type), since, text, "", severity, names
+    )
 
 
 def _first_file_overdue_since(view: View, pod: Pod, spec: PodSpec) -> float | None:
@@ -136,6 +140,6 @@ def _first_file_overdue_since(view: View, pod: Pod, spec: PodSpec) -> float | No
     due_at = started_at + FIRST_FILE_SECONDS
     for volume in volumes:
         measurement = view.evidence.volumes.get(volume.id)
-        if measurement is None or not measurement.is_empty or measurement.probed < due_at:
+        if measurement is None or not measurement.is_empty or measurement.probed_at < due_at:
             return None
     return due_at

@@ -16,7 +16,7 @@ def is_down_and_not_serving(view: View, name: str) -> bool:
     been ready for `min-ready-secs`.
     """
     # The mapping contains only the instances that count as down. Its values say whether they serve.
-    serves = view.upkeep.down.get(name)
+    serves = view.maintenance.down.get(name)
     return serves is False
 
 

@@ -16,45 +16,45 @@ or to ask an operator. The conditions quote that decision.
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from holdfast.core.backups.way_back import failing_restore
+from holdfast.core.backups.failing_restores import failing_restore
 from holdfast.core.conditions.changed_secrets import ChangedSecrets
 from holdfast.core.conditions.checks import waits_for_health_check
-from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code, Severity
-from holdfast.core.conditions.condition import SERVICE, Condition, instance
+from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, ConditionCode, Severity
+from holdfast.core.conditions.condition import SERVICE, Condition, instance_subject
 from holdfast.core.conditions.crash_loop import crash_loop, failed_tasks
 from holdfast.core.conditions.damaged_volumes import of_damaged_volumes
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.conditions.failover_advice import (
     failover_advice,
     failover_command,
     pending_failover_suffix,
 )
 from holdfast.core.conditions.instance_state import is_down_and_not_serving
-from holdfast.core.conditions.remedies.advice import RECOVER
+from holdfast.core.conditions.remedies.advice import RECOVER_COMMAND
 from holdfast.core.conditions.stamps import wrong_data_condition
-from holdfast.core.disruption.disruption_budget import wanted
+from holdfast.core.disruption.disruption_budget import wanted_by_type
 from holdfast.core.instances.activity import activities
 from holdfast.core.instances.activity_table import KEEPING_DOWN, Activity
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.ownership import unadopted_names
 from holdfast.core.instances.volumes import volumes_of
-from holdfast.core.records.failures import FORGOTTEN_SECONDS, FailureKind, LastFailure
+from holdfast.core.records.failures import FAILURE_SERIES_SECONDS, FailureKind, LastFailure
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.sizes import order_of
+from holdfast.core.records.sizes import size_request_for
 from holdfast.core.records.step_status import is_stopped_for_backup, planned_tasks
 from holdfast.core.records.task_records import Task
-from holdfast.core.recovery.decision import Choice, needs_operator
+from holdfast.core.recovery.decision import RecoveryChoice, needs_operator
 from holdfast.core.recovery.failure import FailureCause
-from holdfast.core.tasks.backup_end import owing_after
-from holdfast.core.tasks.cause import how_failed, instance_cause, why_agent_ended
+from holdfast.core.tasks.backup_end import backups_with_missed_after
+from holdfast.core.tasks.cause import describe_failures, full_disk_prefix, instance_cause
 from holdfast.core.view import STALLED_SECONDS, View
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import Goal
 
-REFUSED_SECONDS = 30.0
+ALL_OFFERS_SEEN_SECONDS = 30.0
 """All agents have made an offer after this time. An instance that fits no offer is then stalled."""
 
 UNSTABLE_FAILURES = 3
@@ -63,15 +63,15 @@ UNSTABLE_FAILURES = 3
 UNSTABLE_SECONDS = 900.0
 """An unstable server must run for at least this time before it counts as stable again."""
 
-STOPPED_SECONDS = 24 * 3600.0
+LONG_STOP_SECONDS = 24 * 3600.0
 """An instance that is stopped on purpose for longer may have been forgotten, and is a warning."""
 
 _TASK_FAILURE_CODES = (
-    Code.INSTANCE_CRASHING,
-    Code.INSTANCE_STALLED,
-    Code.INSTANCE_DOWN,
-    Code.INSTANCE_UNSTABLE,
-    Code.TASK_FAILING,
+    ConditionCode.INSTANCE_CRASHING,
+    ConditionCode.INSTANCE_STALLED,
+    ConditionCode.INSTANCE_DOWN,
+    ConditionCode.INSTANCE_UNSTABLE,
+    ConditionCode.TASK_FAILING,
 )
 """The codes for tasks that fail to run. Their texts get hints at possible causes."""
 
@@ -84,10 +84,10 @@ def of_instances(view: View) -> list[Condition]:
     conditions: list[Condition] = []
     changed_secrets = ChangedSecrets(view)
     # This drops the instances that svc.yml no longer asks for, and sorts the others.
-    names_by_type = wanted(view.service, _names_to_diagnose(view))
+    names_by_type = wanted_by_type(view.service, _names_to_diagnose(view))
     for names in names_by_type.values():
         for name in names:
-            if condition := _Instance(view, name, changed_secrets).find_condition():
+            if condition := _InstanceDiagnosis(view, name, changed_secrets).find_condition():
                 conditions.append(condition)
     if view.disaster is not None:
         conditions.append(_disaster_condition(view))
@@ -96,10 +96,16 @@ def of_instances(view: View) -> list[Condition]:
 
 def _names_to_diagnose(view: View) -> set[str]:
     """Return the instances that may have a condition. A large service has few such instances."""
-    names = {*view.upkeep.down, *view.starting, *view.paused, *view.verdicts, *view.failing}
+    names = {
+        *view.maintenance.down,
+        *view.starting_since,
+        *view.paused,
+        *view.recovery_decisions,
+        *view.update_failures,
+    }
     names.update(name for name, pod in view.pods.items() if _record_shows_problem(pod))
-    if view.away:
-        names.update(name for name, pod in view.pods.items() if _lost_host(view, pod))
+    if view.unreachable_agents:
+        names.update(name for name, pod in view.pods.items() if _host_of_lost_agent(view, pod))
     # `adoption.py` reports the instances that Holdfast has yet to take over from another scheduler.
     return names - unadopted_names(view)
 
@@ -107,33 +113,37 @@ def _names_to_diagnose(view: View) -> set[str]:
 def _record_shows_problem(pod: Pod) -> bool:
     """Return whether a task has failed or is not ready, or the volumes are new or wrong."""
     for task in pod.tasks:
-        if task.failed or task.failures:
+        if task.last_failure or task.failure_count:
             return True
         if not task.running and task.state is not TaskState.FINISHED:
             return True
-    return pod.replaced is not None or bool(pod.wrong_volumes)
+    return pod.predecessor is not None or bool(pod.wrong_volumes)
 
 
-def _lost_host(view: View, pod: Pod) -> str:
+def _host_of_lost_agent(view: View, pod: Pod) -> str:
     """Return the host name of the instance's agent if Mesos has lost the agent, and otherwise "".
 
     An agent that has only not yet registered with a new master does not count as lost.
     """
     reservation = pod.reservation
-    if reservation is None or reservation.agent_id not in view.away:
+    if reservation is None or reservation.agent_id not in view.unreachable_agents:
         return ""
-    return "" if pod.name in view.link.silent else reservation.hostname
+    return "" if pod.name in view.mesos_link.silent_instances else reservation.hostname
 
 
 def _disaster_condition(view: View) -> Condition:
     # The cause DOWN means that only tasks have failed, and that the agent is still reachable.
     lost = [
-        decision for decision in view.verdicts.values() if decision.cause is not FailureCause.DOWN
+        decision
+        for decision in view.recovery_decisions.values()
+        if decision.cause is not FailureCause.DOWN
     ]
-    since = min((decision.since for decision in lost), default=view.at)
+    since = min((decision.since for decision in lost), default=view.taken_at)
     names = [decision.pod for decision in lost]
     text = f"disaster: {view.disaster}"
-    return affecting(view, Code.DISASTER, SERVICE, since, text, RECOVER, instances=names)
+    return make_instance_condition(
+        view, ConditionCode.DISASTER, SERVICE, since, text, RECOVER_COMMAND, instances=names
+    )
 
 
 class _StopOnPurpose(NamedTuple):
@@ -147,7 +157,7 @@ class _StopOnPurpose(NamedTuple):
     """When the stop began, in seconds since the epoch."""
 
 
-class _Instance:
+class _InstanceDiagnosis:
     """The search for the condition of one instance that svc.yml asks for.
 
     Each method `_check_...` tests one cause. It returns the condition if the cause applies, and
@@ -163,7 +173,7 @@ class _Instance:
         """Finds the secrets whose change may be the cause of a failure."""
         self._pod = view.pods.get(name)
         """The record of the instance, or None if it has no record yet."""
-        self._decision = view.verdicts.get(name)
+        self._decision = view.recovery_decisions.get(name)
         """The decision of the recovery, or None if the instance has not failed."""
         self._is_unreachable = (
             self._decision is not None and self._decision.cause is FailureCause.UNREACHABLE
@@ -188,47 +198,55 @@ class _Instance:
             or self._check_down()
             or self._check_agent_lost_between_tasks()
             or self._check_earlier_failures()
-            or self._lacks_task()
+            or self._check_other_task_not_ready()
         )
 
     def _check_wrong_data(self) -> Condition | None:
         """Check whether a volume has other or older data than expected."""
         # While the agent is lost, the present content of its disk is not known.
-        if self._pod is None or _lost_host(self._view, self._pod):
+        if self._pod is None or _host_of_lost_agent(self._view, self._pod):
             return None
         return wrong_data_condition(self._view, self._pod)
 
     def _check_needs_operator(self) -> Condition | None:
         """Check whether the recovery asks an operator, or a restore no longer knows its backup."""
-        if self._decision is not None and self._decision.choice is Choice.ASK:
-            return self._condition(Code.DECISION_NEEDED, str(self._decision), RECOVER)
+        if self._decision is not None and self._decision.choice is RecoveryChoice.ASK:
+            return self._condition(
+                ConditionCode.DECISION_NEEDED, str(self._decision), RECOVER_COMMAND
+            )
         pod = self._pod
         if pod is None or not is_half_restored(pod):
             return None
-        backup_is_unknown = pod.source is not None and not pod.source.snapshot
+        backup_is_unknown = pod.restore_source is not None and not pod.restore_source.snapshot
         restore = failing_restore(self._view, self._name) if backup_is_unknown else None
         if restore is None:
             return None
-        return self._condition(Code.RESTORE_FAILING, restore.cause, self._explain_command, CRITICAL)
+        return self._condition(
+            ConditionCode.RESTORE_FAILING, restore.cause, self._explain_command, CRITICAL
+        )
 
     def _check_stopped_on_purpose(self) -> Condition | None:
         """Check whether the instance is down for a pause, a maintenance, a move or a backup."""
         view = self._view
         name = self._name
         reasons = {
-            operation.activity: operation.about(name)
+            operation.activity: operation.describe(name)
             for operation in activities(view, name, KEEPING_DOWN)
         }
         if not _has_running_backup(view, name):
             reasons.pop(Activity.BACKUP_STOP, None)
-        in_mesos_maintenance = name in view.upkeep.going and name not in view.link.silent
+        in_mesos_maintenance = (
+            name in view.maintenance.may_go_down and name not in view.mesos_link.silent_instances
+        )
         if not reasons and not in_mesos_maintenance and self._decision is None:
             return None
         stop = self._describe_stop(reasons, in_mesos_maintenance)
         if stop is None:
             return None
-        severity = WARNING if view.at - stop.since >= STOPPED_SECONDS else INFO
-        return self._condition(Code.INSTANCE_STOPPED, stop.text, stop.command, severity, stop.since)
+        severity = WARNING if view.taken_at - stop.since >= LONG_STOP_SECONDS else INFO
+        return self._condition(
+            ConditionCode.INSTANCE_STOPPED, stop.text, stop.command, severity, stop.since
+        )
 
     def _describe_stop(
         self, reasons: Mapping[Activity, str], in_mesos_maintenance: bool
@@ -242,17 +260,17 @@ class _Instance:
         name = self._name
         pod = self._pod
         decision = self._decision
-        since = self._since()
+        since = self._down_since()
         if Activity.PAUSE in reasons and not self._is_unreachable:
             # A paused task is launched with a command that only sleeps.
-            pause_times = [task.launched for task in pod.tasks if task.paused] if pod else []
-            since = min(since, *pause_times, view.at)
+            pause_times = [task.launched_at for task in pod.tasks if task.paused] if pod else []
+            since = min(since, *pause_times, view.taken_at)
             return _StopOnPurpose(reasons[Activity.PAUSE], f"holdfast pod resume {name}", since)
         if decision and decision.cause in (FailureCause.DRAINED, FailureCause.SERVICED):
             text = f"{name}: {decision.reason}{pending_failover_suffix(view, name)}"
             return _StopOnPurpose(text, "holdfast maintenance show", since)
 
-        has_stopped = self._is_not_serving or name in view.starting
+        has_stopped = self._is_not_serving or name in view.starting_since
         if not has_stopped or self._may_run_on_unreachable_agent():
             return None
         if Activity.MOVE_STOP in reasons:
@@ -261,7 +279,7 @@ class _Instance:
             host = pod.reservation.hostname
             state = "is being stopped" if pod.has_live_tasks else "is stopped"
             text = f"{name} {state} for the maintenance of {host}"
-            maintenance_began = view.upkeep.cordons[host].at
+            maintenance_began = view.maintenance.cordons[host].at
             return _StopOnPurpose(text, f"holdfast maintenance end {host}", maintenance_began)
         if in_mesos_maintenance:
             text = f"{name} is down while its agent is in maintenance"
@@ -282,34 +300,34 @@ class _Instance:
 
     def _check_failing_update(self) -> Condition | None:
         """Check whether the instance fails with the definition of the update that is under way."""
-        if self._name not in self._view.failing or self._is_unreachable:
+        if self._name not in self._view.update_failures or self._is_unreachable:
             return None
-        text = self._view.failing[self._name]
+        text = self._view.update_failures[self._name]
         if self._pod and (cause := instance_cause(self._pod)):
             text += f": {cause.failed.text}"
-        return self._condition(Code.UPDATE_FAILING, text, "holdfast plan show deploy")
+        return self._condition(ConditionCode.UPDATE_FAILING, text, "holdfast plan show deploy")
 
     def _check_lost_agent(self) -> Condition | None:
         """Check whether the instance has failed because of an agent, and not only of its tasks."""
         decision = self._decision
         if decision is None or decision.cause is FailureCause.DOWN:
             return None
-        code = Code.AGENT_UNREACHABLE
+        code = ConditionCode.AGENT_UNREACHABLE
         if decision.keeps_data:  # The volumes are replicated, so any agent can attach them.
             advice = failover_advice(self._view, decision)
             return self._condition(code, advice.text, advice.command, advice.severity)
         spec = self._view.service.pod(type_of(self._name))
         severity = CRITICAL if needs_operator(decision, spec) else ERROR
-        full_disk_hint = why_agent_ended(self._pod, decision.since)
+        full_disk_hint = full_disk_prefix(self._pod, decision.since)
         text = f"{self._name}: {full_disk_hint}{decision.reason}"
-        return self._condition(code, text, RECOVER, severity)
+        return self._condition(code, text, RECOVER_COMMAND, severity)
 
     def _check_failing_restore(self) -> Condition | None:
         """Check whether a restore from a backup fails, and is not expected to succeed later."""
         restore = failing_restore(self._view, self._name)
         if restore is None or not restore.lasting:
             return None
-        return self._condition(Code.RESTORE_FAILING, restore.cause, self._explain_command)
+        return self._condition(ConditionCode.RESTORE_FAILING, restore.cause, self._explain_command)
 
     def _check_crash_loop(self) -> Condition | None:
         """Check whether a task has failed at least twice in a row."""
@@ -317,31 +335,35 @@ class _Instance:
         loop = crash_loop(view, self._pod)
         if loop is None:
             return None
-        code = Code.INSTANCE_CRASHING if loop.is_vital else Code.TASK_FAILING
-        since = min(self._since(), loop.since)
+        code = ConditionCode.INSTANCE_CRASHING if loop.is_vital else ConditionCode.TASK_FAILING
+        since = min(self._down_since(), loop.since)
         damage = next(of_damaged_volumes(view, self._pod), None) if loop.is_vital else None
         if damage is not None:
             # The volume cannot be mounted, so the task has no log that an operator could read.
-            subject = instance(self._name)
+            subject = instance_subject(self._name)
             text = f"{subject} cannot start, because {damage.subject} is damaged"
-            return affecting(view, code, subject, since, text, damage.command, data=damage.data)
-        text = f"{self._name}: {how_failed(loop.task)}"
+            return make_instance_condition(
+                view, code, subject, since, text, damage.command, data=damage.data
+            )
+        text = f"{self._name}: {describe_failures(loop.task)}"
         return self._condition(code, text, self._logs_command(loop.task), since=since)
 
     def _check_stalled_start(self) -> Condition | None:
         """Check whether the instance has found no agent, or has not become ready, for too long."""
         view = self._view
-        trying_since = max(view.starting.get(self._name, view.at), self._released_by_move_at())
-        seconds = view.at - trying_since
+        trying_since = max(
+            view.starting_since.get(self._name, view.taken_at), self._released_by_move_at()
+        )
+        seconds = view.taken_at - trying_since
         if seconds < STALLED_SECONDS and not self._fits_no_agent(seconds):
             return None
         text = f"{self._name} has not started for {duration(seconds)}{self._wait_reason_suffix()}"
-        return self._condition(Code.INSTANCE_STALLED, text, self._explain_command)
+        return self._condition(ConditionCode.INSTANCE_STALLED, text, self._explain_command)
 
     def _fits_no_agent(self, waited_seconds: float) -> bool:
         """Return whether the instance still lacks an agent after all agents have made an offer."""
         has_agent = self._pod is not None and self._pod.reservation is not None
-        if has_agent or waited_seconds < REFUSED_SECONDS:
+        if has_agent or waited_seconds < ALL_OFFERS_SEEN_SECONDS:
             return False
         refusals_by_agent = self._view.explanations[self._name].agents
         return bool(refusals_by_agent)
@@ -362,19 +384,19 @@ class _Instance:
         view = self._view
         name = self._name
         pod = self._pod
-        if pod is None or name not in view.upkeep.down:
+        if pod is None or name not in view.maintenance.down:
             return None
         if not self._is_not_serving:
             text = f"{name} serves again, and must stay ready for a while (min-ready-secs)"
             if waits_for_health_check(view, pod):
                 text = f"{name} runs again, and waits for its health check to pass"
-            return self._condition(Code.INSTANCE_RESTARTING, text, "")
+            return self._condition(ConditionCode.INSTANCE_RESTARTING, text, "")
         if why_down := self._why_down_unplanned(pod):
-            return self._condition(Code.INSTANCE_DOWN, why_down, self._explain_command)
+            return self._condition(ConditionCode.INSTANCE_DOWN, why_down, self._explain_command)
         if not pod.was_installed:
             return None
-        text = f"{name} is being {_doing(pod)}{self._wait_reason_suffix()}"
-        return self._condition(Code.INSTANCE_RESTARTING, text, "")
+        text = f"{name} is being {_restart_phrase(pod)}{self._wait_reason_suffix()}"
+        return self._condition(ConditionCode.INSTANCE_RESTARTING, text, "")
 
     def _why_down_unplanned(self, pod: Pod) -> str | None:
         """Return the text for an instance that has failed or is late; None in a normal restart."""
@@ -384,14 +406,14 @@ class _Instance:
             failover = pending_failover_suffix(view, name)
             return f"{name} is down{self._failure_suffix(pod)}{failover}"
 
-        down_seconds = view.at - self._since()
+        down_seconds = view.taken_at - self._down_since()
         allowed_seconds = STALLED_SECONDS
         task_specs = view.service.pod(pod.type).tasks
         if pod.stopping:
             allowed_seconds += max((spec.kill_grace_period for spec in task_specs), default=0)
         if down_seconds >= allowed_seconds:
             return f"{name} has been down for {duration(down_seconds)}{self._wait_reason_suffix()}"
-        if host := _lost_host(view, pod):
+        if host := _host_of_lost_agent(view, pod):
             # The instance had no task on the agent, so no status update has reported the loss.
             return f"{name} is down: Mesos has lost its agent {host}"
         return None
@@ -417,31 +439,35 @@ class _Instance:
         pod = self._pod
         if pod is None or pod.has_live_tasks:
             return None
-        host = _lost_host(view, pod)
-        has_more_to_start = pod.deployed is None or name in view.starting
+        host = _host_of_lost_agent(view, pod)
+        has_more_to_start = pod.deployed_config_id is None or name in view.starting_since
         if not host or not has_more_to_start:
             return None
         text = f"{name} cannot start: Mesos has lost its agent {host}"
         command = failover_command(view, name) if pod.data_outlives_agent else self._explain_command
-        return self._condition(Code.INSTANCE_DOWN, text, command)
+        return self._condition(ConditionCode.INSTANCE_DOWN, text, command)
 
     def _check_earlier_failures(self) -> Condition | None:
         """Check whether the instance serves, but a long-running task is dead or fails often."""
         name = self._name
         for spec, task in failed_tasks(self._view, self._pod):
-            failure = task.failed
+            failure = task.last_failure
             if failure is None or spec.goal is not Goal.RUNNING:
                 continue
             command = self._logs_command(task)
-            if task.dead and task.stopping is None:
+            if task.dead and task.stop_cause is None:
                 text = f"{name}: {task.name} does not run: {failure}{self._wait_reason_suffix()}"
-                return self._condition(Code.TASK_FAILING, text, command, WARNING, task.since)
+                return self._condition(
+                    ConditionCode.TASK_FAILING, text, command, WARNING, task.since
+                )
             if _is_unstable(self._view, name, task, failure):
                 text = f"{name} serves, but {task.name} fails again and again: {failure}"
-                return self._condition(Code.INSTANCE_UNSTABLE, text, command, since=failure.first)
+                return self._condition(
+                    ConditionCode.INSTANCE_UNSTABLE, text, command, since=failure.first
+                )
         return None
 
-    def _lacks_task(self) -> Condition | None:
+    def _check_other_task_not_ready(self) -> Condition | None:
         """Check whether the instance serves while another long-running task is not ready."""
         view = self._view
         name = self._name
@@ -455,19 +481,21 @@ class _Instance:
             spec = view.service.pod(pod.type).task(task.name)
             if spec.goal is not Goal.RUNNING:
                 continue
-            seconds = view.at - task.since
-            allowed_seconds = STALLED_SECONDS + (spec.kill_grace_period if task.stopping else 0)
+            seconds = view.taken_at - task.since
+            allowed_seconds = STALLED_SECONDS + (spec.kill_grace_period if task.stop_cause else 0)
             if seconds < allowed_seconds:
                 text = f"{name} serves, and its task {task.name} is being started"
-                return self._condition(Code.INSTANCE_RESTARTING, text, "", since=task.since)
+                return self._condition(
+                    ConditionCode.INSTANCE_RESTARTING, text, "", since=task.since
+                )
             text = f"{name} serves, but {task.name} has not been ready for {duration(seconds)}"
             command = self._logs_command(task)
-            return self._condition(Code.TASK_FAILING, text, command, WARNING, task.since)
+            return self._condition(ConditionCode.TASK_FAILING, text, command, WARNING, task.since)
         return None
 
     def _condition(
         self,
-        code: Code,
+        code: ConditionCode,
         text: str,
         command: str,
         severity: Severity | None = None,
@@ -480,31 +508,39 @@ class _Instance:
         view = self._view
         pod = self._pod
         if since is None:
-            since = self._since()
+            since = self._down_since()
         if pod is not None and pod.tasks and code in _TASK_FAILURE_CODES:
             # An interrupted backup may have run its `before` shell command, but not its `after`.
-            for _backup_task, hint in owing_after(pod, view.launched_as(pod, pod.tasks[0])):
+            for _backup_task, hint in backups_with_missed_after(
+                pod, view.spec_at_launch(pod, pod.tasks[0])
+            ):
                 text += f". {hint}"
-        if pod is not None and code in (*_TASK_FAILURE_CODES, Code.UPDATE_FAILING):
+        if pod is not None and code in (*_TASK_FAILURE_CODES, ConditionCode.UPDATE_FAILING):
             text += self._changed_secrets.hints_for(pod)
-        return affecting(view, code, instance(self._name), since, text, command, severity)
+        return make_instance_condition(
+            view, code, instance_subject(self._name), since, text, command, severity
+        )
 
-    def _since(self) -> float:
+    def _down_since(self) -> float:
         """Return the earliest known time since which the instance does not serve.
 
         The stored records can have an earlier time than this scheduler process has observed.
         """
         view = self._view
         pod = self._pod
-        times = [view.at, view.upkeep.since.get(self._name), view.starting.get(self._name)]
+        times = [
+            view.taken_at,
+            view.maintenance.down_since.get(self._name),
+            view.starting_since.get(self._name),
+        ]
         if self._decision is not None:
             times.append(self._decision.since)
         if self._is_not_serving and pod is not None and not pod.has_live_tasks:
             last_ended = max(pod.tasks, key=lambda task: task.since, default=None)
-            if last_ended is not None and last_ended.stopping is None:
+            if last_ended is not None and last_ended.stop_cause is None:
                 times.append(last_ended.since)
         known_times = [time for time in times if time]  # None and 0 both mean "not known".
-        return min(known_times, default=view.at)
+        return min(known_times, default=view.taken_at)
 
     def _wait_reason_suffix(self) -> str:
         """Return ": " and what the instance waits for, or "" if it waits for nothing."""
@@ -518,7 +554,7 @@ class _Instance:
 def _has_unresolved_failure(view: View, pod: Pod) -> bool:
     """Return whether a task has failed, has not recovered yet, and is not being killed."""
     return any(
-        task.failures and not task.stopping and not task.available
+        task.failure_count and not task.stop_cause and not task.available
         for _spec, task in failed_tasks(view, pod)
     )
 
@@ -540,7 +576,7 @@ def _is_unstable(view: View, name: str, task: Task, failure: LastFailure) -> boo
     if series_seconds < STALLED_SECONDS:
         return False  # Failures within such a short time count as a single failure.
     required_seconds = max(2 * series_seconds / (failure.times - 1), UNSTABLE_SECONDS)
-    return view.at - failure.at < min(required_seconds, FORGOTTEN_SECONDS)
+    return view.taken_at - failure.at < min(required_seconds, FAILURE_SERIES_SECONDS)
 
 
 def _last_possible_fix(view: View, name: str, task: Task) -> float:
@@ -550,7 +586,7 @@ def _last_possible_fix(view: View, name: str, task: Task) -> float:
     """
     times = [revision.at or 0.0 for revision in view.revisions if revision.config == task.config_id]
     for volume in volumes_of(view, view.pods[name]):
-        resize = order_of(view.sizes, name, volume.path)
+        resize = size_request_for(view.sizes, name, volume.path)
         if resize is not None and resize.size_mb <= volume.size_mb:
             times.append(resize.at)
     move = view.moves.get(name)
@@ -559,14 +595,14 @@ def _last_possible_fix(view: View, name: str, task: Task) -> float:
     return max(times, default=0.0)
 
 
-def _doing(pod: Pod) -> str:
+def _restart_phrase(pod: Pod) -> str:
     """Return the phrase that completes "db-0 is being ..." for a planned restart."""
-    takes_part_in_restore = pod.source is not None or pod.home is not None
+    takes_part_in_restore = pod.restore_source is not None or pod.address_before_restore is not None
     if takes_part_in_restore:
         return "restored"
-    if pod.moved is not None:
+    if pod.address_before_move is not None:
         return "started on its new agent"
-    return "replaced" if pod.replaced is not None else "restarted"
+    return "replaced" if pod.predecessor is not None else "restarted"
 
 
 def is_stopped_for_running_backup(view: View, name: str) -> bool:

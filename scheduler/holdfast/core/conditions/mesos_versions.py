@@ -10,8 +10,14 @@ calls `of_versioned_keys`. A version is a tuple such as (1, 11, 0), and is empty
 
 from collections.abc import Collection, Iterator
 
-from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.condition import SCHEDULER, About, Condition, Subject, condition
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.conditions.condition import (
+    SCHEDULER,
+    Condition,
+    Subject,
+    SubjectType,
+    make_condition,
+)
 from holdfast.core.conditions.instance_state import recorded_instances
 from holdfast.core.conditions.name_lists import join_shortened
 from holdfast.core.offers.versioned_keys import VersionedKey, versioned_keys
@@ -25,7 +31,7 @@ def of_master_version(views: Collection[View], since: float) -> Iterator[Conditi
     master_version = max((view.master_version for view in views), default=())
     if why := why_unsupported(master_version):
         data = "The data is kept, but no failed task restarts while the master is down."
-        yield condition(Code.MESOS_TOO_OLD, SCHEDULER, since, why, "", data=data)
+        yield make_condition(ConditionCode.MESOS_TOO_OLD, SCHEDULER, since, why, "", data=data)
 
 
 def of_versioned_keys(view: View) -> Iterator[Condition]:
@@ -40,7 +46,13 @@ def of_versioned_keys(view: View) -> Iterator[Condition]:
             " instances that run there, and no new instance starts there. Remove the key, or"
             " upgrade Mesos and restart the instances"
         )
-        yield condition(Code.MESOS_TOO_OLD, Subject(About.POD, spec.type), view.begun, text, "")
+        yield make_condition(
+            ConditionCode.MESOS_TOO_OLD,
+            Subject(SubjectType.POD, spec.type),
+            view.core_started_at,
+            text,
+            "",
+        )
 
 
 def _describe_unsupported_keys(view: View, spec: PodSpec) -> list[str]:
@@ -52,7 +64,7 @@ def _describe_unsupported_keys(view: View, spec: PodSpec) -> list[str]:
     texts = []
     for key in keys:
         if too_old := _find_too_old_component(key, view.master_version, agent_versions):
-            texts.append(f"{key.path} {key.needs(too_old)}")
+            texts.append(f"{key.path} {key.describe_requirement(too_old)}")
     return texts
 
 

@@ -11,20 +11,20 @@ agent. A replicated volume is an image in a Ceph pool, which is called a "storag
 
 from collections.abc import Iterator
 
-from holdfast.core.evidence.volumes import Short
+from holdfast.core.evidence.volumes import VolumeShortage
 from holdfast.core.instances.activity import activities
 from holdfast.core.instances.activity_table import Activity
-from holdfast.core.records.kept_kind import has_other_kind, has_storages
+from holdfast.core.records.kept_volume_kind import needs_conversion, storage_classes_of
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.reservations import Volume
 from holdfast.core.view import View
 from holdfast.service.model import PodSpec, VolumeKind, VolumeSpec
 from holdfast.service.volume_kinds import LOCAL, storages_of
 
-_DISK_SHORTAGES = (Short.DISK, Short.DISK_SOON, Short.FULL)
+_DISK_SHORTAGES = (VolumeShortage.DISK, VolumeShortage.DISK_SOON, VolumeShortage.FULL)
 """With these shortages, the file system that holds a volume is full, or will be full soon."""
 
-_SIZE_SHORTAGES = (Short.SIZE, Short.SIZE_SOON)
+_SIZE_SHORTAGES = (VolumeShortage.SIZE, VolumeShortage.SIZE_SOON)
 """With these shortages, the data has reached the size of the volume, or will reach it soon."""
 
 
@@ -37,7 +37,7 @@ def move_advice(view: View, name: str) -> list[str]:
     spec = _spec_of_type(view, pod.type)
     if is_moving or spec is None or pod.index >= spec.count:
         return []
-    if has_other_kind(spec, pod, view.replicas):
+    if needs_conversion(spec, pod, view.replicas):
         return [_advice_to_convert(view, pod, spec)]
 
     wanted_by_path = {wanted.path: wanted for wanted in spec.volumes}
@@ -69,7 +69,7 @@ def _spec_of_type(view: View, pod_type: str) -> PodSpec | None:
 
 def _advice_to_convert(view: View, pod: Pod, spec: PodSpec) -> str:
     """Return the advice for an instance whose volumes are in another storage than svc.yml names."""
-    storage_by_path = has_storages(pod, view.replicas)
+    storage_by_path = storage_classes_of(pod, view.replicas)
     present_storages = sorted(set(storage_by_path.values()))
     wanted_storages = storages_of(spec)
     if present_storages == [LOCAL]:
@@ -101,10 +101,10 @@ def _cannot_grow_in_place(view: View, volume: Volume) -> bool:
     measurement = view.evidence.volumes.get(volume.id)
     if measurement is None:
         return False
-    if any(shortage in measurement.short for shortage in _DISK_SHORTAGES):
+    if any(shortage in measurement.shortages for shortage in _DISK_SHORTAGES):
         return True
     is_mount_disk = volume.kind is VolumeKind.MOUNT  # It takes an entire disk, so it cannot grow.
-    return is_mount_disk and any(shortage in measurement.short for shortage in _SIZE_SHORTAGES)
+    return is_mount_disk and any(shortage in measurement.shortages for shortage in _SIZE_SHORTAGES)
 
 
 def command_to_encrypt(view: View, pod: Pod) -> str:

@@ -12,13 +12,30 @@ the move is SWITCHED: the instance starts on the target agent, and its old volum
 import math
 from collections.abc import Collection, Iterator
 
-from holdfast.core.conditions.codes import ERROR, Code
-from holdfast.core.conditions.condition import About, Condition, Subject, condition, instance
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.codes import ERROR, ConditionCode
+from holdfast.core.conditions.condition import (
+    Condition,
+    Subject,
+    SubjectType,
+    instance_subject,
+    make_condition,
+)
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.progress.evacuations import emptying
-from holdfast.core.progress.moves import copied, retired_by, source_closed, title
-from holdfast.core.records.moves import DEFAULT_MAX_PAUSE, ENDED, Move, MovePhase, MoveWait
+from holdfast.core.progress.evacuations import evacuation_progress
+from holdfast.core.progress.moves import (
+    copy_progress,
+    is_source_in_maintenance,
+    move_title,
+    volumes_retired_by,
+)
+from holdfast.core.records.moves import (
+    DEFAULT_MAX_PAUSE,
+    ENDED_MOVE_PHASES,
+    Move,
+    MovePhase,
+    MoveWait,
+)
 from holdfast.core.view import View
 
 BLOCKED_SECONDS = 600.0
@@ -33,7 +50,11 @@ MAX_REFUSALS_SHOWN = 3
 
 _BYTES_PER_KIB = 1024
 
-_NOT_SERVING_CODES = (Code.INSTANCE_CRASHING, Code.INSTANCE_STALLED, Code.INSTANCE_DOWN)
+_NOT_SERVING_CODES = (
+    ConditionCode.INSTANCE_CRASHING,
+    ConditionCode.INSTANCE_STALLED,
+    ConditionCode.INSTANCE_DOWN,
+)
 """The codes of an instance that does not start."""
 
 
@@ -52,8 +73,8 @@ def of_moves(view: View, instance_conditions: Collection[Condition]) -> Iterator
         if move.phase is MovePhase.FAILED:
             yield from _of_failed_move(view, move)
         elif move.phase is MovePhase.SWITCHED and is_down:
-            yield _not_started(view, move)
-        elif move.phase not in ENDED:
+            yield _not_started_condition(view, move)
+        elif move.phase not in ENDED_MOVE_PHASES:
             yield _blocked_condition(view, move, is_down) or _under_way_condition(view, move)
     for host in view.evacuations:
         yield from _of_idle_evacuation(view, host)
@@ -61,8 +82,8 @@ def of_moves(view: View, instance_conditions: Collection[Condition]) -> Iterator
 
 def _under_way_condition(view: View, move: Move) -> Condition:
     requested_at = move.ordered
-    text = f"the {title(move)} is under way"
-    return _move_condition(view, move, Code.MOVING, requested_at, text, "")
+    text = f"the {move_title(move)} is under way"
+    return _move_condition(view, move, ConditionCode.MOVING, requested_at, text, "")
 
 
 def _of_failed_move(view: View, move: Move) -> Iterator[Condition]:
@@ -70,12 +91,12 @@ def _of_failed_move(view: View, move: Move) -> Iterator[Condition]:
     pod = view.pods.get(move.pod)
     if pod is None or pod.reservation is None or pod.reservation.resource_id != move.source:
         return  # The instance has been replaced or restored since.
-    text = f"the {title(move)} has failed: {move.message}"
+    text = f"the {move_title(move)} has failed: {move.message}"
     if move.source_host in view.evacuations:
         text += f". Do not switch {move.source_host} off"
     text += f". To leave it where it is, type `holdfast pod move {move.pod} --cancel`"
     yield _move_condition(
-        view, move, Code.MOVE_FAILED, move.since, text, _retry_command(view, move)
+        view, move, ConditionCode.MOVE_FAILED, move.since, text, _retry_command(view, move)
     )
 
 
@@ -85,7 +106,7 @@ def _retry_command(view: View, move: Move) -> str:
         command = f"holdfast maintenance start {move.source_host} --move"
     else:
         command = f"holdfast pod move {move.pod}"
-        is_target_forbidden_by_policy = move.pod in view.barred_moves
+        is_target_forbidden_by_policy = move.pod in view.forbidden_moves
         if move.to and not is_target_forbidden_by_policy:
             command += f" --to {move.to}"
         if move.storage:
@@ -97,13 +118,13 @@ def _retry_command(view: View, move: Move) -> str:
     return command
 
 
-def _not_started(view: View, move: Move) -> Condition:
+def _not_started_condition(view: View, move: Move) -> Condition:
     """Return the condition of an instance that fails on its new agent, with the way back."""
     text = f"{move.pod} has moved to {move.target_host}, and does not serve there"
-    if old_volume_ids := retired_by(view, move):
+    if old_volume_ids := volumes_retired_by(view, move):
         host = move.source_host
-        is_source_in_maintenance = source_closed(view, move)
-        first_step = f"`holdfast maintenance end {host}`, then " if is_source_in_maintenance else ""
+        in_maintenance = is_source_in_maintenance(view, move)
+        first_step = f"`holdfast maintenance end {host}`, then " if in_maintenance else ""
         # A move with `--storage` has converted the volumes to another kind of storage.
         destination = "the old volume" if move.storage else host
         text += (
@@ -111,33 +132,35 @@ def _not_started(view: View, move: Move) -> Condition:
             f" {old_volume_ids[0]}`"
         )
     command = f"holdfast logs {move.pod}"
-    return _move_condition(view, move, Code.MOVE_NOT_STARTED, move.since, text, command)
+    return _move_condition(view, move, ConditionCode.MOVE_NOT_STARTED, move.since, text, command)
 
 
 def _blocked_condition(view: View, move: Move, is_down: bool) -> Condition | None:
     """Return a condition if the move has waited or has copied nothing for too long; else None."""
     wait = view.move_waits.get(move.pod)
-    stalled_seconds = copied(view, move).stalled
+    stalled_seconds = copy_progress(view, move).stalled_seconds
     if wait is not None and _has_waited_too_long(view, move, wait, is_down):
-        has_target = move.copies
+        has_target = move.wants_target
         if not wait.blocked and not has_target:
             return None  # The move waits for its turn. A delay shows in the move before it.
-        seconds = view.at - wait.since
-        text = f"the {title(move)} has waited for {duration(seconds)}: {_describe_wait(wait)}"
+        seconds = view.taken_at - wait.since
+        text = f"the {move_title(move)} has waited for {duration(seconds)}: {_describe_wait(wait)}"
     elif stalled_seconds is not None and stalled_seconds >= BLOCKED_SECONDS:
         seconds = stalled_seconds
-        text = f"the {title(move)} has copied nothing for {duration(seconds)}"
+        text = f"the {move_title(move)} has copied nothing for {duration(seconds)}"
     else:
         return None
     if move.source_host in view.evacuations:
         text += f". Do not switch {move.source_host} off"
     command = f"holdfast explain {move.pod}"
-    return _move_condition(view, move, Code.MOVE_BLOCKED, view.at - seconds, text, command)
+    return _move_condition(
+        view, move, ConditionCode.MOVE_BLOCKED, view.taken_at - seconds, text, command
+    )
 
 
 def _has_waited_too_long(view: View, move: Move, wait: MoveWait, is_down: bool) -> bool:
     """Return whether the wait should be reported. A `blocked` wait may last until a person acts."""
-    waited_seconds = view.at - wait.since
+    waited_seconds = view.taken_at - wait.since
     if not wait.blocked:
         return waited_seconds >= SELF_ENDING_WAIT_SECONDS
     # If the records do not show for certain whether the move has switched, the move keeps the
@@ -153,20 +176,24 @@ def _describe_wait(wait: MoveWait) -> str:
 
 
 def _move_condition(
-    view: View, move: Move, code: Code, since: float, text: str, command: str
+    view: View, move: Move, code: ConditionCode, since: float, text: str, command: str
 ) -> Condition:
     """Return a condition of the moving instance, with the right sentence on its data."""
     data = ""
-    if move.reattaches(view.pods.get(move.pod)):
+    if move.only_reattaches(view.pods.get(move.pod)):
         # The volumes are images in Ceph, which the new agent only attaches.
         data = "Its data is in its storage, and on neither agent. Nothing is copied."
-    return affecting(view, code, instance(move.pod), since, text, command, data=data)
+    return make_instance_condition(
+        view, code, instance_subject(move.pod), since, text, command, data=data
+    )
 
 
 def _of_idle_evacuation(view: View, host: str) -> Iterator[Condition]:
     """Yield a condition if instances stay on a host in evacuation after a cancelled move."""
     idle_since_by_name: dict[str, float] = {}
-    for name in emptying(view, host).failed:  # the instances on the host that are not moving
+    for name in evacuation_progress(
+        view, host
+    ).stuck_instances:  # the instances on the host that are not moving
         move = view.moves.get(name)
         if move is None:
             idle_since_by_name[name] = view.evacuations[host].at
@@ -175,7 +202,7 @@ def _of_idle_evacuation(view: View, host: str) -> Iterator[Condition]:
     if not idle_since_by_name:
         return
     since = min(idle_since_by_name.values())
-    if view.at - since < BLOCKED_SECONDS:
+    if view.taken_at - since < BLOCKED_SECONDS:
         return
     names = ", ".join(idle_since_by_name)
     text = (
@@ -183,4 +210,6 @@ def _of_idle_evacuation(view: View, host: str) -> Iterator[Condition]:
         f" switch it off. To keep using it, type `holdfast maintenance end {host}`"
     )
     command = f"holdfast maintenance start {host} --move"
-    yield condition(Code.MOVE_BLOCKED, Subject(About.AGENT, host), since, text, command)
+    yield make_condition(
+        ConditionCode.MOVE_BLOCKED, Subject(SubjectType.AGENT, host), since, text, command
+    )

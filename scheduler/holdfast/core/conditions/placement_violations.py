@@ -10,12 +10,12 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.condition import About, Condition, Subject, condition
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.conditions.condition import Condition, Subject, SubjectType, make_condition
 from holdfast.core.conditions.instance_state import recorded_instances
 from holdfast.core.conditions.name_lists import join_shortened
 from holdfast.core.placement.constraints import first_refusal
-from holdfast.core.records.index import Peers, values_at
+from holdfast.core.records.index import PeerLocations, placement_values
 from holdfast.core.records.reservations import Reservation
 from holdfast.core.view import View
 from holdfast.service.model import Constraint, Operator
@@ -57,9 +57,11 @@ def of_placement_violations(view: View) -> Iterator[Condition]:
                 f"the placement rule {constraint} of {spec.type} does not hold for {names}:"
                 f" {violation.why}. An instance stays with its volumes until you move it"
             )
-            subject = Subject(About.POD, spec.type)
+            subject = Subject(SubjectType.POD, spec.type)
             command = "holdfast rebalance"
-            yield condition(Code.PLACEMENT_VIOLATED, subject, view.begun, text, command)
+            yield make_condition(
+                ConditionCode.PLACEMENT_VIOLATED, subject, view.core_started_at, text, command
+            )
 
 
 def _find_violation(
@@ -71,7 +73,7 @@ def _find_violation(
     """
     names_by_values: dict[tuple[str, ...], list[str]] = {}
     for name, reservation in reservations.items():
-        names_by_values.setdefault(values_at(reservation, constraint.field), []).append(name)
+        names_by_values.setdefault(placement_values(reservation, constraint.field), []).append(name)
     violation = _find_forbidden_agents(constraint, reservations, names_by_values)
     if violation is None and constraint.operator in _COUNTING_OPERATORS:
         return _find_bad_distribution(constraint, names_by_values, all_placed)
@@ -82,7 +84,7 @@ def _find_forbidden_agents(
     constraint: Constraint, reservations: Mapping[str, Reservation], names_by_values: _NamesByValues
 ) -> _Violation | None:
     """Return the instances whose agent would be forbidden even without any other instance."""
-    no_other_instances = Peers()
+    no_other_instances = PeerLocations()
     forbidden_names: list[str] = []
     reasons: list[str] = []
     for values, names in names_by_values.items():

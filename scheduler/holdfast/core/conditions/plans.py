@@ -13,23 +13,23 @@ failing or stuck if the condition of an instance already explains why the plan d
 import shlex
 from collections.abc import Collection, Iterator
 
-from holdfast.core.conditions.codes import ERROR, Code
+from holdfast.core.conditions.codes import ERROR, ConditionCode
 from holdfast.core.conditions.condition import (
     DEFINITION,
     SERVICE,
-    About,
     Condition,
     Subject,
-    condition,
-    instance,
+    SubjectType,
+    instance_subject,
+    make_condition,
 )
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.ownership import is_deployed_by_adoption
-from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY, paused_words
-from holdfast.core.records.backups_in_use import removes
-from holdfast.core.records.lost_definition import UNCONFIRMED, is_lost
-from holdfast.core.records.plan import Plan, Status, Step
+from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY, describe_plan_pause
+from holdfast.core.records.backups_in_use import removes_old_backups
+from holdfast.core.records.lost_definition import UNCONFIRMED_DEFINITION_MESSAGE, is_lost_definition
+from holdfast.core.records.plan import Plan, PlanStatus, Step
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import Goal
@@ -38,12 +38,12 @@ from holdfast.service.one_off import task_changed
 STUCK_SECONDS = 3600.0
 """A plan is stuck if no task of its steps has changed its state for this long."""
 
-UNDONE_SECONDS = 86400.0
+REVERTED_UPDATE_SECONDS = 86400.0
 """An update that a scheduler's start has reverted is reported for this long. After this time, the
 old values count as intended."""
 
 
-def unfinished(view: View) -> list[Plan]:
+def unfinished_plans(view: View) -> list[Plan]:
     """Return the plans that are not complete.
 
     A plan from svc.yml is left out if it is paused or was never started. Both are `interrupted`.
@@ -51,7 +51,8 @@ def unfinished(view: View) -> list[Plan]:
     return [
         plan
         for plan in view.plans
-        if plan.status is not Status.COMPLETE and (plan.name in BUILT_IN or not plan.interrupted)
+        if plan.status is not PlanStatus.COMPLETE
+        and (plan.name in BUILT_IN or not plan.interrupted)
     ]
 
 
@@ -64,7 +65,7 @@ def next_decommission_step(view: View) -> Step | None:
         if plan.name != DECOMMISSION or plan.interrupted:
             continue
         for step in plan.steps():
-            if step.status is not Status.COMPLETE:
+            if step.status is not PlanStatus.COMPLETE:
                 return step
     return None
 
@@ -74,40 +75,44 @@ def of_definition(view: View) -> Iterator[Condition]:
     yield from _of_refused_definition(view)
     yield from _of_reverted_update(view)
     # These shell commands would run on the scheduler's machine, and need a permission first.
-    for text in view.waiting_commands():
-        yield condition(Code.COMMAND_NOT_ALLOWED, DEFINITION, view.begun, text, "")
+    for text in view.commands_awaiting_permission():
+        yield make_condition(
+            ConditionCode.COMMAND_NOT_ALLOWED, DEFINITION, view.core_started_at, text, ""
+        )
 
 
 def _of_refused_definition(view: View) -> Iterator[Condition]:
-    errors = list(view.refused)
+    errors = list(view.definition_errors)
     if not errors:
         for plan in view.plans:
-            if not plan.has_runs:  # The errors of a backup's plan are about its latest run.
+            if not plan.is_backup_plan:  # The errors of a backup's plan are about its latest run.
                 errors += plan.errors
     if not errors:
         return
     text = f"svc.yml was refused, and the previous one stays: {'; '.join(errors)}"
     command = "holdfast plan show deploy"
-    if view.refused and next_decommission_step(view) is not None:
+    if view.definition_errors and next_decommission_step(view) is not None:
         text += ". An update that only waits for a removal then begins by itself"
         command = f"holdfast plan show {DECOMMISSION}"
-    yield condition(Code.DEFINITION_REFUSED, DEFINITION, view.begun, text, command)
+    yield make_condition(
+        ConditionCode.DEFINITION_REFUSED, DEFINITION, view.core_started_at, text, command
+    )
 
 
 def _of_reverted_update(view: View) -> Iterator[Condition]:
     """Yield a condition if a scheduler has recently started with values from before an update."""
-    reverted = view.undone
+    reverted = view.undone_values
     if reverted is None:
         return
     revision = view.revisions[-1]
-    since = min(revision.at or view.at, view.at)
-    if view.at - since >= UNDONE_SECONDS:
+    since = min(revision.at or view.taken_at, view.taken_at)
+    if view.taken_at - since >= REVERTED_UPDATE_SECONDS:
         return
     text = (
         f"the start of {revision.by} has undone an earlier update, because that scheduler"
         f" still has the old value of {reverted.names}. Correct its file or variables"
     )
-    yield condition(Code.UPDATE_UNDONE, DEFINITION, since, text, reverted.command)
+    yield make_condition(ConditionCode.UPDATE_UNDONE, DEFINITION, since, text, reverted.command)
 
 
 def of_plans(view: View, instance_conditions: Collection[Condition]) -> Iterator[Condition]:
@@ -120,32 +125,36 @@ def of_plans(view: View, instance_conditions: Collection[Condition]) -> Iterator
             with_error.update(instance_condition.instances)
 
     yield from _of_held_recovery(view)
-    for plan in unfinished(view):
-        if plan.has_runs:
+    for plan in unfinished_plans(view):
+        if plan.is_backup_plan:
             continue  # `backups.py` reports the plans of backups.
         if plan.name == RECOVERY and plan.interrupted:
             continue  # This was reported above.
         yield from _of_plan(view, plan, with_error, with_any_condition)
-    yield from _skipped(view, with_error)
+    yield from _of_skipped_steps(view, with_error)
 
 
 def _of_held_recovery(view: View) -> Iterator[Condition]:
     """Yield a condition if automatic work waits until an operator resumes the plan `recovery`."""
-    overrides = view.orders.get(RECOVERY)
+    overrides = view.plan_overrides.get(RECOVERY)
     if overrides is None:
         return
     command = f"holdfast plan resume {RECOVERY}"
     if overrides.interrupted:
-        text = f"no failed task restarts: {paused_words([RECOVERY])}"
-        subject = Subject(About.PLAN, RECOVERY)
-        yield condition(Code.RECOVERY_PAUSED, subject, view.begun, text, command)
+        text = f"no failed task restarts: {describe_plan_pause([RECOVERY])}"
+        subject = Subject(SubjectType.PLAN, RECOVERY)
+        yield make_condition(
+            ConditionCode.RECOVERY_PAUSED, subject, view.core_started_at, text, command
+        )
     elif overrides.rebuilt:
         held_work = ", ".join(_work_held_after_rebuild(view))
         if held_work:
             text = (
                 f"the scheduler state was rebuilt, so this work waits for an operator: {held_work}"
             )
-            yield condition(Code.PLAN_WAITING, SERVICE, view.begun, text, command)
+            yield make_condition(
+                ConditionCode.PLAN_WAITING, SERVICE, view.core_started_at, text, command
+            )
 
 
 def _work_held_after_rebuild(view: View) -> Iterator[str]:
@@ -156,18 +165,18 @@ def _work_held_after_rebuild(view: View) -> Iterator[str]:
     service = view.service
     if any(spec.replacement and spec.volumes for spec in service.pods):
         yield "automatic replacement"
-    if any(removes(backup) for _spec, backup in service.backups.values()):
+    if any(removes_old_backups(backup) for _spec, backup in service.backups.values()):
         yield "the removal of old backups"
     if service.drills and service.drills.schedule:
         yield "scheduled drills"
 
 
-def _skipped(view: View, already_reported: Collection[str]) -> Iterator[Condition]:
+def _of_skipped_steps(view: View, already_reported: Collection[str]) -> Iterator[Condition]:
     """Yield a condition for each instance whose deploy step was forced, and whose work is not done.
 
     The step counts as complete, so no plan will ever do that work.
     """
-    overrides = view.orders.get(DEPLOY)
+    overrides = view.plan_overrides.get(DEPLOY)
     # Forced steps only apply to the definition for which the operator has forced them.
     if overrides is None or not overrides.forced or overrides.about != view.target_id:
         return
@@ -181,7 +190,14 @@ def _skipped(view: View, already_reported: Collection[str]) -> Iterator[Conditio
         reported.add(step.pod)
         text = f"{step.pod}: {why}, and its step {step.name} was marked as complete"
         command = shlex.join(["holdfast", "plan", "restart", DEPLOY, phase_name, step.name])
-        yield affecting(view, Code.STEP_SKIPPED, instance(step.pod), view.begun, text, command)
+        yield make_instance_condition(
+            view,
+            ConditionCode.STEP_SKIPPED,
+            instance_subject(step.pod),
+            view.core_started_at,
+            text,
+            command,
+        )
 
 
 def _deploy_steps(view: View) -> Iterator[tuple[str, Step]]:
@@ -202,9 +218,9 @@ def _why_step_is_not_done(view: View, step: Step) -> str | None:
         if target_spec.task(task_name).goal is not Goal.RUNNING:
             continue  # An operator may skip a one-off task for good.
         task = pod.task(task_name) if pod is not None else None
-        if pod is None or task is None or not (task.running or task.reached):
+        if pod is None or task is None or not (task.running or task.goal_reached_under):
             return f"{task_name} has not started"
-        if task_changed(view.launched_as(pod, task), target_spec, task_name):
+        if task_changed(view.spec_at_launch(pod, task), target_spec, task_name):
             return f"{task_name} has an old definition"
     return None
 
@@ -217,51 +233,53 @@ def _of_plan(
     `with_error` names the instances that have an error of their own. Their steps are ignored.
     `with_any_condition` names the instances that have any condition. Their steps are not stuck.
     """
-    subject = Subject(About.PLAN, plan.name)
+    subject = Subject(SubjectType.PLAN, plan.name)
     show_command = f"holdfast plan show {plan.name}"
     status = plan.status
     steps = plan.steps()
     active_steps = [step for step in plan.candidates() if step.pod not in with_error]
     last_change = _last_change(view, plan, steps)
 
-    if status is Status.WAITING:
+    if status is PlanStatus.WAITING:
         text = _waiting_text(view, plan)
-        yield condition(Code.PLAN_WAITING, subject, last_change, text, _resume_command(plan))
+        yield make_condition(
+            ConditionCode.PLAN_WAITING, subject, last_change, text, _resume_command(plan)
+        )
         return
-    if status is Status.DELAYED and active_steps and not plan.stopped:
+    if status is PlanStatus.DELAYED and active_steps and not plan.stopped:
         text = f"retries after failures: {plan.name}{_first_step_message(active_steps)}"
-        yield condition(Code.PLAN_DELAYED, subject, last_change, text, show_command)
+        yield make_condition(ConditionCode.PLAN_DELAYED, subject, last_change, text, show_command)
         return
     if _runs_under_own_timeout(view, plan, active_steps):
         return
 
-    idle_seconds = view.at - last_change
+    idle_seconds = view.taken_at - last_change
     has_unexplained_step = any(step.pod not in with_any_condition for step in active_steps)
     if idle_seconds >= STUCK_SECONDS and has_unexplained_step:
         message = _first_step_message(active_steps)
         text = f"{subject} has not advanced for {duration(idle_seconds)}{message}"
-        is_update = plan.name == DEPLOY and view.deployed not in (None, view.target_id)
+        is_update = plan.name == DEPLOY and view.deployed_config_id not in (None, view.target_id)
         if is_update:
             text += ". To undo the update, type `holdfast update rollback`"
-        yield condition(Code.PLAN_STUCK, subject, last_change, text, show_command)
+        yield make_condition(ConditionCode.PLAN_STUCK, subject, last_change, text, show_command)
         return
     if is_deployed_by_adoption(view):
         return  # Holdfast takes the instances over from another scheduler: see `adoption.py`.
-    if plan.name in (DEPLOY, DECOMMISSION) and status is not Status.ERROR:
-        code = Code.DEPLOYING if plan.name == DEPLOY else Code.DECOMMISSIONING
-        complete = sum(step.status is Status.COMPLETE for step in steps)
+    if plan.name in (DEPLOY, DECOMMISSION) and status is not PlanStatus.ERROR:
+        code = ConditionCode.DEPLOYING if plan.name == DEPLOY else ConditionCode.DECOMMISSIONING
+        complete = sum(step.status is PlanStatus.COMPLETE for step in steps)
         text = f"the {plan.name} plan is in progress: {complete} of {len(steps)} steps are complete"
-        yield condition(code, subject, view.begun, text, f"{show_command} --watch")
+        yield make_condition(code, subject, view.core_started_at, text, f"{show_command} --watch")
 
 
 def _waiting_text(view: View, plan: Plan) -> str:
     text = f"waits for an operator to resume {plan.name}"
-    if plan.name != DEPLOY or view.deployed is not None:
+    if plan.name != DEPLOY or view.deployed_config_id is not None:
         return text
     for definition in view.configs.values():
         # After a rebuild, a placeholder stands for the lost definition of running instances.
-        if any(is_lost(spec) for spec in definition.pods):
-            return f"{text}: {UNCONFIRMED}"
+        if any(is_lost_definition(spec) for spec in definition.pods):
+            return f"{text}: {UNCONFIRMED_DEFINITION_MESSAGE}"
     return text
 
 
@@ -269,15 +287,15 @@ def _runs_under_own_timeout(view: View, plan: Plan, active_steps: Collection[Ste
     """Return whether the tasks of the plan run, and svc.yml limits their time with `timeout`."""
     spec = view.service.triggered.get(plan.name)
     has_timeout = spec is not None and spec.triggers is not None and spec.triggers.timeout > 0
-    return has_timeout and all(step.status is Status.STARTED for step in active_steps)
+    return has_timeout and all(step.status is PlanStatus.STARTED for step in active_steps)
 
 
 def _last_change(view: View, plan: Plan, steps: Collection[Step]) -> float:
     """Return when a task of the steps last changed its state, or when the plan began if later."""
-    overrides = view.orders.get(plan.name)
+    overrides = view.plan_overrides.get(plan.name)
     # A built-in plan has no start time, and neither has a plan that was only resumed. Such a plan
     # begins when this scheduler began to work with the definition.
-    latest = view.begun
+    latest = view.core_started_at
     if overrides is not None and plan.name not in BUILT_IN and overrides.started:
         latest = overrides.started
     for step in steps:
@@ -302,7 +320,7 @@ def _first_step_message(steps: Collection[Step]) -> str:
 def _resume_command(plan: Plan) -> str:
     """Return the command that resumes the paused plan, or else its first waiting phase."""
     arguments = ["holdfast", "plan", "resume", plan.name]
-    waiting_phases = [phase.name for phase in plan.phases if phase.status is Status.WAITING]
+    waiting_phases = [phase.name for phase in plan.phases if phase.status is PlanStatus.WAITING]
     if waiting_phases and not plan.interrupted:
         arguments.append(waiting_phases[0])
     return shlex.join(arguments)
@@ -313,23 +331,23 @@ def of_uninstall(view: View) -> Iterator[Condition]:
     uninstall = view.uninstalling
     assert uninstall is not None
     # During an uninstall, the plan `deploy` has the steps of the uninstall.
-    subject = Subject(About.PLAN, DEPLOY)
+    subject = Subject(SubjectType.PLAN, DEPLOY)
     since = uninstall.at
     command = f"holdfast plan show {DEPLOY}"
-    if why := _why_uninstall_is_stuck(view, uninstall.done, view.at - since):
+    if why := _why_uninstall_is_stuck(view, uninstall.done, view.taken_at - since):
         data = "What is left of the data is destroyed when it goes on."
-        yield condition(Code.PLAN_STUCK, subject, since, why, command, data=data)
+        yield make_condition(ConditionCode.PLAN_STUCK, subject, since, why, command, data=data)
     elif uninstall.done:
-        text = f"the service was uninstalled, and {what_is_left(view)}"
-        yield condition(Code.UNINSTALLED, subject, since, text, command)
+        text = f"the service was uninstalled, and {describe_uninstall_remains(view)}"
+        yield make_condition(ConditionCode.UNINSTALLED, subject, since, text, command)
     else:
         text = "the service is being uninstalled"
-        yield condition(Code.UNINSTALLING, subject, since, text, command)
+        yield make_condition(ConditionCode.UNINSTALLING, subject, since, text, command)
 
 
 def _why_uninstall_is_stuck(view: View, is_done: bool, elapsed_seconds: float) -> str | None:
     """Return the text for an uninstall that is blocked or takes too long, and otherwise None."""
-    if obstacles := view.uninstall_blocked:
+    if obstacles := view.uninstall_blockers:
         text = f"the uninstall cannot end: {obstacles[0]}"
         if len(obstacles) > 1:
             text += f". Besides, {len(obstacles) - 1} more of its steps cannot"
@@ -338,12 +356,12 @@ def _why_uninstall_is_stuck(view: View, is_done: bool, elapsed_seconds: float) -
         return None
     open_steps: list[Step] = []
     for plan in view.plans:
-        open_steps += [step for step in plan.steps() if step.status is not Status.COMPLETE]
+        open_steps += [step for step in plan.steps() if step.status is not PlanStatus.COMPLETE]
     message = _first_step_message(open_steps)
     return f"the uninstall has not ended after {duration(elapsed_seconds)}{message}"
 
 
-def what_is_left(view: View) -> str:
+def describe_uninstall_remains(view: View) -> str:
     """Return a phrase that says what remains of the service after its uninstall has ended."""
     uninstall = view.uninstalling
     assert uninstall is not None

@@ -15,11 +15,17 @@ from collections.abc import Iterator
 
 from holdfast.agent.ceph.rules.claim import RESTORES
 from holdfast.agent.ceph.rules.faults import Fault
-from holdfast.core.conditions.codes import ERROR, INFO, WARNING, Code
-from holdfast.core.conditions.condition import About, Condition, Subject, condition, instance
+from holdfast.core.conditions.codes import ERROR, INFO, WARNING, ConditionCode
+from holdfast.core.conditions.condition import (
+    Condition,
+    Subject,
+    SubjectType,
+    instance_subject,
+    make_condition,
+)
 from holdfast.core.conditions.damaged_volumes import of_damaged_volumes
-from holdfast.core.conditions.data import affecting
-from holdfast.core.conditions.evidence_age import running_since
+from holdfast.core.conditions.data_impact import make_instance_condition
+from holdfast.core.conditions.missing_reports import running_since
 from holdfast.core.conditions.storage import (
     LIST_VOLUMES_COMMAND,
     TRANSIENT_FAILURE_SECONDS,
@@ -30,24 +36,24 @@ from holdfast.core.progress.replicated import (
     claim_of,
     file_system_lags,
     fresh_pool,
-    growing_to,
     is_without_volume,
     mounted_epochs,
     pending_change,
-    replicated_of,
-    storages,
+    pending_size_mb,
+    replicated_volumes_of,
+    storage_states,
     unknown_volumes,
 )
-from holdfast.core.records.kept_kind import is_local
+from holdfast.core.records.kept_volume_kind import has_local_volumes
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
-from holdfast.core.records.sizes import order_of
-from holdfast.core.replicated.changes import SCHEDULED, spec_of
-from holdfast.core.replicated.foreign import choice, latest_first
-from holdfast.core.replicated.hanging import hangs_since, is_full
-from holdfast.core.replicated.near_copy import Distance, distance, nearness_in_words
-from holdfast.core.replicated.runner import INSPECTION_LOST_SECONDS
-from holdfast.core.replicated.supply import way_back, why_missing
+from holdfast.core.records.sizes import size_request_for
+from holdfast.core.replicated.changes import SCHEDULED_PREFIX, spec_of_volume
+from holdfast.core.replicated.foreign_volumes import blocking_foreign_ids, describe_foreign_choice
+from holdfast.core.replicated.hanging_writes import is_pool_full, write_hangs_since
+from holdfast.core.replicated.near_copy import Distance, describe_nearest_copy, distance
+from holdfast.core.replicated.runner import INSPECTION_TIMEOUT_SECONDS
+from holdfast.core.replicated.supply import previous_volume_advice, why_image_missing
 from holdfast.core.view import View
 from holdfast.service.model import NearReplica
 from holdfast.service.schedule import next_time
@@ -65,7 +71,7 @@ def of_replicated_volumes(view: View) -> Iterator[Condition]:
     for _volume_id, volume in sorted(view.replicas.volumes.items()):
         if not volume.is_ignored:  # An operator has had the scheduler forget an ignored volume.
             yield from _of_volume(view, volume)
-    if storages(view):
+    if storage_states(view):
         for pod in view.pods.values():
             yield from _of_lost_records(view, pod)
             yield from of_damaged_volumes(view, pod)
@@ -73,7 +79,7 @@ def of_replicated_volumes(view: View) -> Iterator[Condition]:
 
 
 def _of_volume(view: View, volume: ReplicatedVolume) -> Iterator[Condition]:
-    if why := why_missing(view.replicas, volume):
+    if why := why_image_missing(view.replicas, volume):
         yield _missing_image_or_claim_condition(view, volume, why)
         return
     yield from _of_failing_change(view, volume)
@@ -100,7 +106,7 @@ def _storage_usable_since(view: View, storage: str) -> float:
     storage_state = view.replicas.storages.get(storage)
     if storage_state is not None and storage_state.since:
         return storage_state.since
-    return view.begun
+    return view.core_started_at
 
 
 def _missing_image_or_claim_condition(view: View, volume: ReplicatedVolume, why: str) -> Condition:
@@ -108,19 +114,21 @@ def _missing_image_or_claim_condition(view: View, volume: ReplicatedVolume, why:
     image = view.replicas.image_of(volume)
     # An image is displaced if it was renamed or trashed, or if another image has taken its name.
     is_image_gone = image is None or image.size_mb is None or bool(image.displaced)
-    code = Code.VOLUME_MISSING if is_image_gone else Code.CLAIM_DAMAGED
+    code = ConditionCode.VOLUME_MISSING if is_image_gone else ConditionCode.CLAIM_DAMAGED
     subject = replicated_volume_subject(volume)
-    since = view.replicas.storages[volume.storage].unusable.get(volume.id)
+    since = view.replicas.storages[volume.storage].unusable_since.get(volume.id)
     if not since:
         since = max(volume.at, _storage_usable_since(view, volume.storage))
     if _is_retired(volume):
         text = f"{why}. It was retired. To forget it, type `holdfast volumes forget {volume.id}`"
-        return condition(code, subject, since, text, LIST_VOLUMES_COMMAND, WARNING)
+        return make_condition(code, subject, since, text, LIST_VOLUMES_COMMAND, WARNING)
     if is_image_gone:
         advice = _advice_for_missing_image(view, volume)
     else:
         advice = "Do not restart it while it runs, and do not delete the image"
-    return affecting(view, code, subject, since, f"{why}. {advice}", LIST_VOLUMES_COMMAND)
+    return make_instance_condition(
+        view, code, subject, since, f"{why}. {advice}", LIST_VOLUMES_COMMAND
+    )
 
 
 def _advice_for_missing_image(view: View, volume: ReplicatedVolume) -> str:
@@ -144,62 +152,71 @@ def _advice_for_missing_image(view: View, volume: ReplicatedVolume) -> str:
 
 def _of_lost_records(view: View, pod: Pod) -> Iterator[Condition]:
     """Yield conditions for the volumes whose records were lost, and that no storage has either."""
-    code = Code.VOLUME_MISSING
+    code = ConditionCode.VOLUME_MISSING
     name = pod.name
     for volume_id in unknown_volumes(view, pod):
         text = f"volume {volume_id} of {name} has no record, and is not found in the storage"
-        subject = Subject(About.VOLUME, volume_id, name)
-        yield affecting(view, code, subject, view.begun, text, LIST_VOLUMES_COMMAND)
+        subject = Subject(SubjectType.VOLUME, volume_id, name)
+        yield make_instance_condition(
+            view, code, subject, view.core_started_at, text, LIST_VOLUMES_COMMAND
+        )
     if is_without_volume(view, pod):
         text = f"{name} does not start: its records were lost, and its volume is not known"
-        yield affecting(view, code, instance(name), view.begun, text, f"holdfast explain {name}")
+        yield make_instance_condition(
+            view,
+            code,
+            instance_subject(name),
+            view.core_started_at,
+            text,
+            f"holdfast explain {name}",
+        )
 
 
 def _of_failing_change(view: View, volume: ReplicatedVolume) -> Iterator[Condition]:
     """Yield a condition if the storage fails to create, grow, snapshot or destroy the volume."""
-    failure = view.replicas.troubles.get(volume.id)
+    failure = view.replicas.failures.get(volume.id)
     if failure is None:
         return
-    if view.replicas.why_away(volume.storage):
+    if view.replicas.why_unavailable(volume.storage):
         return  # The storage is unavailable. Its own condition explains this failure.
-    code = Code.VOLUME_CHANGE_FAILS
+    code = ConditionCode.VOLUME_CHANGE_FAILS
     subject = replicated_volume_subject(volume)
     change = pending_change(view, volume) or "be changed"
-    how_to_return = way_back(view.replicas, volume)
+    how_to_return = previous_volume_advice(view.replicas, volume)
     text = f"{subject} cannot {change}: {failure.text}{how_to_return}"
 
     # A new failure is only INFO, unless the storage refuses to delete the volume or a snapshot.
     is_deletion = volume.destroy or bool(volume.drop)
     is_refused_deletion = failure.fault is Fault.REFUSED and is_deletion
     may_be_transient = (
-        view.at - failure.since < TRANSIENT_FAILURE_SECONDS and not is_refused_deletion
+        view.taken_at - failure.since < TRANSIENT_FAILURE_SECONDS and not is_refused_deletion
     )
     severity = INFO if may_be_transient else code.severity
     if _is_retired(volume):
-        yield condition(code, subject, failure.since, text, LIST_VOLUMES_COMMAND, severity)
+        yield make_condition(code, subject, failure.since, text, LIST_VOLUMES_COMMAND, severity)
         return
     data = ""
     if not may_be_transient and not volume.created:
         severity = ERROR
         data = "The instance cannot start without it."
-    yield affecting(
+    yield make_instance_condition(
         view, code, subject, failure.since, text, LIST_VOLUMES_COMMAND, severity, data=data
     )
 
 
 def _of_hanging_writes(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
     """Yield a condition if the executor reports that a write to the volume does not return."""
-    since = hangs_since(view.evidence, pod, volume.id)
+    since = write_hangs_since(view.evidence, pod, volume.id)
     if since is None:
         return
     pool = fresh_pool(view, volume.storage)  # None if the storage has not responded recently
-    if pool is not None and (pool.inactive or is_full(pool)):
+    if pool is not None and (pool.inactive or is_pool_full(pool)):
         return  # The pool takes no writes. Its own condition explains this one.
     subject = replicated_volume_subject(volume)
     host = pod.reservation.hostname if pod.reservation else "its agent"
     failover = f"holdfast pod failover {pod.name} --force"
     text = f"writes to {subject} hang on {host}"
-    if pool is None or view.replicas.why_away(volume.storage):
+    if pool is None or view.replicas.why_unavailable(volume.storage):
         text += f". Repair storage {volume.storage} first. If they still hang, type `{failover}`"
         command = LIST_VOLUMES_COMMAND
     else:
@@ -209,7 +226,7 @@ def _of_hanging_writes(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterat
             " may have frozen it (`fsfreeze`). A restart would hang, too"
         )
         command = failover
-    yield affecting(view, Code.VOLUME_HANGS, subject, since, text, command)
+    yield make_instance_condition(view, ConditionCode.VOLUME_HANGS, subject, since, text, command)
 
 
 def _of_unsafe_image(view: View, volume: ReplicatedVolume) -> Iterator[Condition]:
@@ -220,7 +237,9 @@ def _of_unsafe_image(view: View, volume: ReplicatedVolume) -> Iterator[Condition
     subject = replicated_volume_subject(volume)
     text = f"{subject} is not safe: {image.flaw}"
     since = _storage_usable_since(view, volume.storage)
-    yield affecting(view, Code.VOLUME_UNSAFE, subject, since, text, LIST_VOLUMES_COMMAND)
+    yield make_instance_condition(
+        view, ConditionCode.VOLUME_UNSAFE, subject, since, text, LIST_VOLUMES_COMMAND
+    )
 
 
 def _of_claim_mismatch(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
@@ -245,7 +264,7 @@ def _of_claim_mismatch(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterat
     if claim.epoch > mounted_epoch:
         effect = "Its writes fail. Another scheduler may run this service, or its state is stale"
         command = "holdfast orphans"
-    elif last_response_at > started_at + INSPECTION_LOST_SECONDS:
+    elif last_response_at > started_at + INSPECTION_TIMEOUT_SECONDS:
         effect = "A failover would not cut it off. Restart it, so that it enters the claim again"
         command = f"holdfast pod restart {pod.name}"
     else:
@@ -257,7 +276,7 @@ def _of_claim_mismatch(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterat
     )
     subject = replicated_volume_subject(volume)
     since = max(started_at, _storage_usable_since(view, volume.storage))
-    yield affecting(view, Code.CLAIM_MISMATCH, subject, since, text, command)
+    yield make_instance_condition(view, ConditionCode.CLAIM_MISMATCH, subject, since, text, command)
 
 
 def _of_unfinished_growth(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
@@ -266,14 +285,14 @@ def _of_unfinished_growth(view: View, pod: Pod, volume: ReplicatedVolume) -> Ite
     The storage grows the image, and then the executor grows the file system. The condition is INFO
     until a measurement shows that the file system has not followed in time.
     """
-    code = Code.VOLUME_NOT_GROWN
+    code = ConditionCode.VOLUME_NOT_GROWN
     subject = replicated_volume_subject(volume)
-    resize = order_of(view.sizes, volume.pod, volume.path)
-    requested_at = max(resize.at if resize else 0.0, view.begun)
-    new_size_mb = growing_to(view, volume) if volume.created else None
+    resize = size_request_for(view.sizes, volume.pod, volume.path)
+    requested_at = max(resize.at if resize else 0.0, view.core_started_at)
+    new_size_mb = pending_size_mb(view, volume) if volume.created else None
     if new_size_mb:
         text = f"{subject} is growing from {volume.size_mb} to {new_size_mb} MB"
-        yield affecting(view, code, subject, requested_at, text, "", INFO)
+        yield make_instance_condition(view, code, subject, requested_at, text, "", INFO)
         return
 
     started_at = running_since(pod)
@@ -285,44 +304,44 @@ def _of_unfinished_growth(view: View, pod: Pod, volume: ReplicatedVolume) -> Ite
         f" {measurement.disk:.0f} MB"
     )
     since = max(requested_at, started_at, _storage_usable_since(view, volume.storage))
-    if measurement.probed < since + FILE_SYSTEM_GROWTH_SECONDS:
-        yield affecting(view, code, subject, since, text, "", INFO)
+    if measurement.probed_at < since + FILE_SYSTEM_GROWTH_SECONDS:
+        yield make_instance_condition(view, code, subject, since, text, "", INFO)
     else:
-        yield affecting(view, code, subject, since, text, f"holdfast logs {pod.name}")
+        yield make_instance_condition(view, code, subject, since, text, f"holdfast logs {pod.name}")
 
 
 def _of_late_snapshot(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
     """Yield a condition if svc.yml schedules snapshots of the volume, and the next one is late."""
-    spec = spec_of(view.service, volume)
+    spec = spec_of_volume(view.service, volume)
     if spec is None or spec.snapshots is None or not volume.used:
         return
     last_requested_at = volume.scheduled
-    is_still_to_be_taken = any(name.startswith(SCHEDULED) for name in volume.take)
+    is_still_to_be_taken = any(name.startswith(SCHEDULED_PREFIX) for name in volume.take)
     if is_still_to_be_taken:
         due_at = last_requested_at
     else:
         next_scheduled = next_time(spec.snapshots.schedule, max(last_requested_at, volume.at))
         # A snapshot is not due before both this scheduler and the instance have started.
-        due_at = max(next_scheduled, view.begun, running_since(pod) or 0.0)
-    if view.at - due_at < SNAPSHOT_LATE_SECONDS:
+        due_at = max(next_scheduled, view.core_started_at, running_since(pod) or 0.0)
+    if view.taken_at - due_at < SNAPSHOT_LATE_SECONDS:
         return
     subject = replicated_volume_subject(volume)
-    text = f"the scheduled snapshot of {subject} is {duration(view.at - due_at)} late"
+    text = f"the scheduled snapshot of {subject} is {duration(view.taken_at - due_at)} late"
     if why := _why_snapshot_waits(view, pod, volume):
         text += f": {why}"
     since = due_at + SNAPSHOT_LATE_SECONDS
     command = f"holdfast volumes snapshots {pod.name}"
-    yield affecting(view, Code.SNAPSHOT_LATE, subject, since, text, command)
+    yield make_instance_condition(view, ConditionCode.SNAPSHOT_LATE, subject, since, text, command)
 
 
 def _why_snapshot_waits(view: View, pod: Pod, volume: ReplicatedVolume) -> str | None:
     """Return why no snapshot is taken, or None if no reason is known."""
-    if why_unavailable := view.replicas.why_away(volume.storage):
+    if why_unavailable := view.replicas.why_unavailable(volume.storage):
         return why_unavailable
-    failure = view.replicas.troubles.get(volume.id)
+    failure = view.replicas.failures.get(volume.id)
     if failure is not None and failure.text:
         return failure.text
-    if pod.name in view.upkeep.down:
+    if pod.name in view.maintenance.down:
         return f"none is taken or removed until {pod.name} is ready"
     return None
 
@@ -333,7 +352,7 @@ def _of_missing_near_copy(view: View, pod: Pod, volume: ReplicatedVolume) -> Ite
     An instance that has no agent yet is not reported here. It is reported as stalled, and
     `holdfast explain` shows why each agent was refused.
     """
-    spec = spec_of(view.service, volume)
+    spec = spec_of_volume(view.service, volume)
     if spec is None or spec.near_replica is not NearReplica.REQUIRE:
         return
     pool = fresh_pool(view, volume.storage)
@@ -341,11 +360,13 @@ def _of_missing_near_copy(view: View, pod: Pod, volume: ReplicatedVolume) -> Ite
         return
     if distance(pool, pod.reservation) is not Distance.ELSEWHERE:
         return
-    location = nearness_in_words(view.replicas, volume.storage, pod.reservation)
+    location = describe_nearest_copy(view.replicas, volume.storage, pod.reservation)
     text = f"volume {volume.path} of {pod.name} has `near-replica: require`, but {location}"
     since = _storage_usable_since(view, volume.storage)
     command = f"holdfast pod move {pod.name}"
-    yield affecting(view, Code.NEAR_COPY_MISSING, instance(pod.name), since, text, command)
+    yield make_instance_condition(
+        view, ConditionCode.NEAR_COPY_MISSING, instance_subject(pod.name), since, text, command
+    )
 
 
 def _of_foreign_volumes(view: View) -> Iterator[Condition]:
@@ -355,15 +376,17 @@ def _of_foreign_volumes(view: View) -> Iterator[Condition]:
     may have the data which the instance should have, so an operator must decide. The other
     installation may also have taken over the instance's own volume.
     """
-    for volume_id, (storage, image) in sorted(view.replicas.foreign().items()):
+    for volume_id, (storage, image) in sorted(view.replicas.unrecorded_images().items()):
         assert image.claim is not None
         owner = image.claim.owner
         name = owner.pod
         if not _needs_replicated_volume(view, name, owner.path):
             continue
         pod = view.pods.get(name)
-        foreign_ids = latest_first(view.replicas, name, owner.path)
-        taken_over_ids = [id_ for id_ in foreign_ids if pod is not None and id_ in pod.replicated]
+        foreign_ids = blocking_foreign_ids(view.replicas, name, owner.path)
+        taken_over_ids = [
+            id_ for id_ in foreign_ids if pod is not None and id_ in pod.replicated_volume_ids
+        ]
         # Of several foreign volumes for the same instance and path, only one is reported.
         reported_id = taken_over_ids[0] if taken_over_ids else foreign_ids[0]
         if volume_id != reported_id:
@@ -375,11 +398,13 @@ def _of_foreign_volumes(view: View) -> Iterator[Condition]:
                 f" {volume_id}` takes it back, and cuts that one off"
             )
         else:
-            options = choice(view.replicas, name, owner.path)
+            options = describe_foreign_choice(view.replicas, name, owner.path)
             text = f"{name} does not start: {options}"
-        subject = Subject(About.VOLUME, owner.path, name)
+        subject = Subject(SubjectType.VOLUME, owner.path, name)
         since = _storage_usable_since(view, storage)
-        yield affecting(view, Code.VOLUME_FOREIGN, subject, since, text, LIST_VOLUMES_COMMAND)
+        yield make_instance_condition(
+            view, ConditionCode.VOLUME_FOREIGN, subject, since, text, LIST_VOLUMES_COMMAND
+        )
 
 
 def _needs_replicated_volume(view: View, name: str, path: str) -> bool:
@@ -390,6 +415,6 @@ def _needs_replicated_volume(view: View, name: str, path: str) -> bool:
             wanted_paths += [volume.path for volume in spec.replicated_volumes]
     pod = view.pods.get(name)
     # An instance with local volumes keeps them until an operator converts them.
-    if path not in wanted_paths or is_local(pod):
+    if path not in wanted_paths or has_local_volumes(pod):
         return False
-    return not any(volume.path == path for volume in replicated_of(view, pod))
+    return not any(volume.path == path for volume in replicated_volumes_of(view, pod))

@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 from traceback import walk_tb
 
-from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.condition import Condition, Subject, condition
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.conditions.condition import Condition, Subject, make_condition
 
 
 def run_rule(
@@ -43,4 +43,4 @@ def _internal_error(error: Exception, subject: Subject, since: float) -> Conditi
         f"a part of the {subject} cannot be judged, because of a bug in Holdfast: {error!r} in"
         f" {innermost_frame.f_code.co_name}, line {line}. Please report it"
     )
-    return condition(Code.INTERNAL_ERROR, subject, since, text, "holdfast pod status")
+    return make_condition(ConditionCode.INTERNAL_ERROR, subject, since, text, "holdfast pod status")

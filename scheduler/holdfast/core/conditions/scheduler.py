@@ -11,8 +11,14 @@ vitals are what the process knows of its own connections and background jobs.
 from collections.abc import Collection, Iterator
 
 from holdfast.core.conditions.certificates import of_api_certificate
-from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.condition import SCHEDULER, About, Condition, Subject, condition
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.conditions.condition import (
+    SCHEDULER,
+    Condition,
+    Subject,
+    SubjectType,
+    make_condition,
+)
 from holdfast.core.conditions.credentials import of_credentials
 from holdfast.core.conditions.guardrails import of_policy_file
 from holdfast.core.conditions.mesos_versions import of_master_version
@@ -21,7 +27,7 @@ from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.view import View
 
-SILENCE_SECONDS = 15.0
+MASTER_SILENCE_SECONDS = 15.0
 """A silent master is reported after this time, which is how long a call waits for its response."""
 
 STALLED_SECONDS = 30.0
@@ -48,9 +54,9 @@ def of_scheduler(views: Collection[View], connected: bool, vitals: Vitals) -> li
     """
     if views and all(view.uninstalling and view.uninstalling.done for view in views):
         return []
-    newest_view_at = max((view.at for view in views), default=vitals.now or 0.0)
+    newest_view_at = max((view.taken_at for view in views), default=vitals.now or 0.0)
     now = newest_view_at if vitals.now is None else vitals.now
-    started_at = min((view.begun for view in views), default=now)
+    started_at = min((view.core_started_at for view in views), default=now)
     # A fault whose beginning is not known dates from the start of the scheduler's work.
     earliest_since = min(started_at, now)
 
@@ -74,35 +80,37 @@ def _of_mesos_connection(
     views: Collection[View], connected: bool, vitals: Vitals, now: float
 ) -> Iterator[Condition]:
     """Yield a condition if the scheduler is not subscribed, or if the master does not respond."""
-    code = Code.MESOS_DISCONNECTED
+    code = ConditionCode.MESOS_DISCONNECTED
     command = "holdfast events"
     if not connected:
-        since = min((view.link.changed for view in views), default=now)
-        yield condition(code, SCHEDULER, since, NOT_SUBSCRIBED, command)
-    elif vitals.master_silence >= SILENCE_SECONDS:
+        since = min((view.mesos_link.changed_at for view in views), default=now)
+        yield make_condition(code, SCHEDULER, since, NOT_SUBSCRIBED, command)
+    elif vitals.master_silence >= MASTER_SILENCE_SECONDS:
         text = (
             "the Mesos master does not respond: tasks keep running, but their states may be"
             " outdated, and no failed one restarts. Check the master, and the network to it"
         )
-        yield condition(code, SCHEDULER, now - vitals.master_silence, text, command)
+        yield make_condition(code, SCHEDULER, now - vitals.master_silence, text, command)
 
 
 def _of_zookeeper_or_stall(
     connected: bool, vitals: Vitals, newest_view_at: float, now: float
 ) -> Iterator[Condition]:
     """Yield a condition if ZooKeeper is lost, or if the scheduler stalls for another reason."""
-    if vitals.store_lost is not None:
+    if vitals.zookeeper_lost_since is not None:
         text = (
             "the scheduler does not reach ZooKeeper: tasks keep running, but nothing starts or"
             " changes, and no notification is sent. Repair ZooKeeper"
         )
-        yield condition(Code.ZOOKEEPER_LOST, SCHEDULER, vitals.store_lost, text, "")
+        yield make_condition(
+            ConditionCode.ZOOKEEPER_LOST, SCHEDULER, vitals.zookeeper_lost_since, text, ""
+        )
     elif connected and now - newest_view_at >= STALLED_SECONDS:
         text = (
             f"the scheduler has made no decision for {duration(now - newest_view_at)}, and all it"
             " shows is that old. Read its log, and restart it if this lasts: tasks keep running"
         )
-        yield condition(Code.SCHEDULER_STALLED, SCHEDULER, newest_view_at, text, "")
+        yield make_condition(ConditionCode.SCHEDULER_STALLED, SCHEDULER, newest_view_at, text, "")
 
 
 def _of_refused_inputs(vitals: Vitals, now: float) -> Iterator[Condition]:
@@ -114,7 +122,9 @@ def _of_refused_inputs(vitals: Vitals, now: float) -> Iterator[Condition]:
         "the scheduler has refused a file or variable of its own, and leads with the stored"
         f" definition. Correct this, and restart the scheduler: {refusal.why}"
     )
-    yield condition(Code.DEFINITION_REFUSED, SCHEDULER, min(refusal.since, now), text, "")
+    yield make_condition(
+        ConditionCode.DEFINITION_REFUSED, SCHEDULER, min(refusal.since, now), text, ""
+    )
 
 
 def _of_standbys(vitals: Vitals, now: float) -> Iterator[Condition]:
@@ -127,17 +137,19 @@ def _of_standbys(vitals: Vitals, now: float) -> Iterator[Condition]:
         f"{present} can take over, and --standbys asks for {standbys.wanted}. Start the missing"
         " scheduler, or read in its log why it has stopped or does not reach ZooKeeper"
     )
-    yield condition(Code.STANDBY_MISSING, SCHEDULER, standbys.since, text, "")
+    yield make_condition(ConditionCode.STANDBY_MISSING, SCHEDULER, standbys.since, text, "")
 
 
 def _of_routes(vitals: Vitals, now: float) -> Iterator[Condition]:
     """Yield a condition for each route (a receiver of notifications) that keeps failing."""
-    for route, failure in vitals.routes.items():
+    for route, failure in vitals.failing_routes.items():
         if now - failure.since >= ROUTE_GRACE_SECONDS:
-            subject = Subject(About.ROUTE, route)
+            subject = Subject(SubjectType.ROUTE, route)
             text = f"notifications do not reach route {route}: {failure.why}"
             command = "holdfast notify test FILE"
-            yield condition(Code.NOTIFICATIONS_FAIL, subject, failure.since, text, command)
+            yield make_condition(
+                ConditionCode.NOTIFICATIONS_FAIL, subject, failure.since, text, command
+            )
 
 
 def _of_records_copy(vitals: Vitals, now: float) -> Iterator[Condition]:
@@ -154,4 +166,6 @@ def _of_records_copy(vitals: Vitals, now: float) -> Iterator[Condition]:
         text = f"the scheduler has not backed up its state for {age}. Read its log"
     else:
         return
-    yield condition(Code.RECORDS_NOT_COPIED, SCHEDULER, since, text, "holdfast backup list")
+    yield make_condition(
+        ConditionCode.RECORDS_NOT_COPIED, SCHEDULER, since, text, "holdfast backup list"
+    )

@@ -11,9 +11,9 @@ of the service.
 
 from collections.abc import Iterator
 
-from holdfast.core.conditions.codes import ERROR, Code
-from holdfast.core.conditions.condition import About, Condition, Subject, condition
-from holdfast.core.records.fetched import was_offered_runtimes
+from holdfast.core.conditions.codes import ERROR, ConditionCode
+from holdfast.core.conditions.condition import Condition, Subject, SubjectType, make_condition
+from holdfast.core.records.fetched_files import was_offered_runtimes
 from holdfast.core.view import View
 from holdfast.service.model import Goal, PodSpec
 
@@ -23,7 +23,7 @@ def of_shortages(view: View) -> Iterator[Condition]:
     for spec in view.service.pods:
         if not spec.count:
             continue
-        if why := view.shortage.of(spec, (task.name for task in spec.tasks)):
+        if why := view.shortage.why_tasks_wait(spec, (task.name for task in spec.tasks)):
             yield _shortage_condition(view, spec, why)
     yield from _of_scheduler_without_runtimes(view)
 
@@ -31,17 +31,17 @@ def of_shortages(view: View) -> Iterator[Condition]:
 def _shortage_condition(view: View, spec: PodSpec, why: str) -> Condition:
     """Return the condition of a pod type that cannot be launched as svc.yml defines it."""
     lacks_runtime = not view.shortage.runtimes.issuperset(spec.runtimes)
-    code = Code.RUNTIME_MISSING if lacks_runtime else Code.SECRET_MISSING
-    subject = Subject(About.POD, spec.type)
-    since = view.short_since or view.begun
+    code = ConditionCode.RUNTIME_MISSING if lacks_runtime else ConditionCode.SECRET_MISSING
+    subject = Subject(SubjectType.POD, spec.type)
+    since = view.shortage_changed_at or view.core_started_at
     if lacks_runtime and _can_restart_as_launched(view, spec):
         # Only an update asks for the missing runtime.
         text = f"{spec.type} cannot get its new definition: {why}"
         data = "Instances run and restart with their former definition."
-        return condition(code, subject, since, text, "holdfast update rollback", data=data)
+        return make_condition(code, subject, since, text, "holdfast update rollback", data=data)
     text = f"no instance of {spec.type} can start: {why}"
     severity = ERROR if _are_all_servers_down(view, spec) else code.severity
-    return condition(code, subject, since, text, "holdfast explain", severity)
+    return make_condition(code, subject, since, text, "holdfast explain", severity)
 
 
 def _can_restart_as_launched(view: View, spec: PodSpec) -> bool:
@@ -49,7 +49,7 @@ def _can_restart_as_launched(view: View, spec: PodSpec) -> bool:
     launched_specs: list[PodSpec] = []
     for pod in view.pods.values():
         if pod.type == spec.type:
-            launched_specs += [view.launched_as(pod, task) for task in pod.tasks]
+            launched_specs += [view.spec_at_launch(pod, task) for task in pod.tasks]
     if not launched_specs:
         return False
     served_runtimes = view.shortage.runtimes
@@ -75,10 +75,16 @@ def _of_scheduler_without_runtimes(view: View) -> Iterator[Condition]:
     for spec in view.service.pods:
         if spec.type not in affected_types:
             continue
-        if view.shortage.of(spec, ()):
+        if view.shortage.why_tasks_wait(spec, ()):
             continue  # The pod type certainly cannot start, which is reported separately.
         text = (
             f"instances of {spec.type} were started with runtimes, but this scheduler has none."
             " They cannot start again on an agent without Python. Start it with --runtimes"
         )
-        yield condition(Code.RUNTIME_MISSING, Subject(About.POD, spec.type), view.begun, text, "")
+        yield make_condition(
+            ConditionCode.RUNTIME_MISSING,
+            Subject(SubjectType.POD, spec.type),
+            view.core_started_at,
+            text,
+            "",
+        )

@@ -11,13 +11,13 @@ This module turns the recorded mismatch into a condition, which is a fault that 
 
 import re
 
-from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.condition import Condition, instance
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.conditions.condition import Condition, instance_subject
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.reservations import Volume
-from holdfast.core.records.stamps import WrongData
+from holdfast.core.records.stamps import StampMismatch
 from holdfast.core.view import View
 from holdfast_executor.contract.stamp import MOVED_AWAY, OLDER, OTHER_VOLUME
 
@@ -36,15 +36,19 @@ def wrong_data_condition(view: View, pod: Pod) -> Condition | None:
     data = "Its clients get outdated data, and write to it." if serves_wrong_data else ""
 
     host = pod.reservation.hostname
-    descriptions = [f"volume {volume.path} on {host} {finding(volume)}" for volume in volumes]
+    descriptions = [
+        f"volume {volume.path} on {host} {describe_mismatch(volume)}" for volume in volumes
+    ]
     text = f"{pod.name} {state}: {'; '.join(descriptions)}"
     since = min(mismatch.since for mismatch in mismatches)
-    subject = instance(pod.name)
+    subject = instance_subject(pod.name)
     command = "holdfast volumes list"
-    return affecting(view, Code.VOLUME_MISMATCH, subject, since, text, command, data=data)
+    return make_instance_condition(
+        view, ConditionCode.VOLUME_MISMATCH, subject, since, text, command, data=data
+    )
 
 
-def _is_served_to_clients(pod: Pod, mismatch: WrongData) -> bool:
+def _is_served_to_clients(pod: Pod, mismatch: StampMismatch) -> bool:
     """Return whether a server of the instance runs on the wrong data."""
     if mismatch.while_running and pod.has_live_tasks:
         return True  # The stamp went back under a running task, as after a snapshot of a VM.
@@ -53,7 +57,7 @@ def _is_served_to_clients(pod: Pod, mismatch: WrongData) -> bool:
     return mismatch.verdict == OLDER and has_running_server
 
 
-def finding(volume: Volume) -> str:
+def describe_mismatch(volume: Volume) -> str:
     """Return how the volume's directory differs from the expected volume.
 
     The phrase follows the name of the volume in a message. The volume must have a mismatch.

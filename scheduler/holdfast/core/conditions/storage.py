@@ -12,14 +12,14 @@ from collections.abc import Iterator
 
 from holdfast.agent.ceph.rules.faults import Fault
 from holdfast.agent.ceph.rules.state import PoolState, why_unfit
-from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code, Severity
-from holdfast.core.conditions.condition import About, Condition, Subject, condition
+from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, ConditionCode, Severity
+from holdfast.core.conditions.condition import Condition, Subject, SubjectType, make_condition
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.volumes import volumes_of
-from holdfast.core.progress.replicated import FRESH_SECONDS, fresh_pool, storages
-from holdfast.core.records.kept_kind import is_local
-from holdfast.core.records.replicated import ReplicatedVolume, StorageSeen, Trouble
-from holdfast.core.replicated.hanging import is_full
+from holdfast.core.progress.replicated import FRESH_SECONDS, fresh_pool, storage_states
+from holdfast.core.records.kept_volume_kind import has_local_volumes
+from holdfast.core.records.replicated import ObservedStorage, ReplicatedVolume, StorageFailure
+from holdfast.core.replicated.hanging_writes import is_pool_full
 from holdfast.core.view import View
 
 TRANSIENT_FAILURE_SECONDS = 30.0
@@ -41,12 +41,12 @@ _CEPH_HINT = "`ceph health detail` tells why"
 
 def of_storages(view: View) -> Iterator[Condition]:
     """Yield the conditions of each storage that the service uses."""
-    for name, storage in storages(view).items():
-        subject = Subject(About.STORAGE, name)
+    for name, storage in storage_states(view).items():
+        subject = Subject(SubjectType.STORAGE, name)
         pool = fresh_pool(view, name)  # None if the storage has not responded recently
         # `began` has the start time of each fault that the pool had in its last response.
-        had_pool_fault = bool(storage.began)
-        failure = storage.trouble
+        had_pool_fault = bool(storage.bad_states_since)
+        failure = storage.failure
         if failure is not None:
             hides_pool_fault = pool is None and had_pool_fault
             yield _failing_requests_condition(view, subject, failure, pool, hides_pool_fault)
@@ -59,26 +59,32 @@ def of_storages(view: View) -> Iterator[Condition]:
 
 
 def _failing_requests_condition(
-    view: View, subject: Subject, failure: Trouble, pool: PoolState | None, hides_pool_fault: bool
+    view: View,
+    subject: Subject,
+    failure: StorageFailure,
+    pool: PoolState | None,
+    hides_pool_fault: bool,
 ) -> Condition:
     """Return the condition of a storage to which the scheduler's requests fail.
 
     `hides_pool_fault` means that an earlier fault of the pool can no longer be shown. Then this
     condition is never just INFO, because the service would appear to have recovered.
     """
-    is_transient = view.at - failure.since < TRANSIENT_FAILURE_SECONDS and not hides_pool_fault
+    is_transient = (
+        view.taken_at - failure.since < TRANSIENT_FAILURE_SECONDS and not hides_pool_fault
+    )
     if failure.fault is Fault.REFUSED:
-        code = Code.STORAGE_REFUSES
+        code = ConditionCode.STORAGE_REFUSES
         problem = f"refuses the scheduler: {failure.text}"
         is_transient = False
     elif pool is not None and pool.inactive:
-        code = Code.STORAGE_INACTIVE
+        code = ConditionCode.STORAGE_INACTIVE
         problem = (
             f"has {pool.inactive} of {pool.groups} placement groups that take no reads or writes."
             f" {_CEPH_HINT}"
         )
     else:
-        code = Code.STORAGE_UNREACHABLE
+        code = ConditionCode.STORAGE_UNREACHABLE
         hint = (
             "If its monitors have other addresses now, repeat `holdfast storage add` with --renew"
         )
@@ -88,24 +94,26 @@ def _failing_requests_condition(
 
 
 def _no_response_condition(
-    view: View, subject: Subject, storage: StorageSeen, hides_pool_fault: bool
+    view: View, subject: Subject, storage: ObservedStorage, hides_pool_fault: bool
 ) -> Condition:
     """Return the condition of a storage without a recent response or a failed request."""
     last_response_at = storage.at  # 0 before the first response
-    silent_seconds = view.at - (last_response_at or view.begun)
+    silent_seconds = view.taken_at - (last_response_at or view.core_started_at)
     if last_response_at:
         text = f"{subject} has not responded for {duration(silent_seconds)}"
         since = last_response_at + FRESH_SECONDS
     else:
         text = f"{subject} has not responded yet"
-        since = view.begun
+        since = view.core_started_at
     if silent_seconds < NO_RESPONSE_SECONDS and not hides_pool_fault:
-        return condition(Code.STORAGE_UNCHECKED, subject, since, text, "", INFO)
-    return condition(Code.STORAGE_UNCHECKED, subject, since, text, LIST_VOLUMES_COMMAND)
+        return make_condition(ConditionCode.STORAGE_UNCHECKED, subject, since, text, "", INFO)
+    return make_condition(
+        ConditionCode.STORAGE_UNCHECKED, subject, since, text, LIST_VOLUMES_COMMAND
+    )
 
 
 def _of_unsafe_pool(
-    view: View, subject: Subject, storage: StorageSeen, pool: PoolState
+    view: View, subject: Subject, storage: ObservedStorage, pool: PoolState
 ) -> Iterator[Condition]:
     """Yield a condition if the pool could lose an acknowledged write with a single machine.
 
@@ -120,7 +128,7 @@ def _of_unsafe_pool(
         problem += f". {waiting_instance} gets no volume until then"
         severity = CRITICAL
     since = _fault_since(storage, "unfit")
-    yield _storage_condition(Code.STORAGE_UNSAFE, subject, since, problem, severity)
+    yield _storage_condition(ConditionCode.STORAGE_UNSAFE, subject, since, problem, severity)
 
 
 def _first_instance_without_volume(view: View, storage_name: str) -> str | None:
@@ -128,7 +136,7 @@ def _first_instance_without_volume(view: View, storage_name: str) -> str | None:
     for spec, index in view.service.instances():
         name = f"{spec.type}-{index}"
         pod = view.pods.get(name)
-        if is_local(pod):
+        if has_local_volumes(pod):
             continue  # The instance keeps its local volumes until an operator converts them.
         existing_paths = {volume.path for volume in volumes_of(view, pod) if volume.created}
         for wanted in spec.replicated_volumes:
@@ -138,7 +146,7 @@ def _first_instance_without_volume(view: View, storage_name: str) -> str | None:
 
 
 def _of_degraded_pool(
-    subject: Subject, storage: StorageSeen, pool: PoolState
+    subject: Subject, storage: ObservedStorage, pool: PoolState
 ) -> Iterator[Condition]:
     """Yield one condition for all placement groups whose copies are missing or damaged."""
     faults = list(_describe_faults_of_copies(pool))
@@ -159,7 +167,9 @@ def _of_degraded_pool(
         severity = WARNING
     problem = f"{'. It '.join(faults)}. {_CEPH_HINT}"
     since = _fault_since(storage, "degraded")
-    yield _storage_condition(Code.STORAGE_DEGRADED, subject, since, problem, severity, data)
+    yield _storage_condition(
+        ConditionCode.STORAGE_DEGRADED, subject, since, problem, severity, data
+    )
 
 
 def _describe_faults_of_copies(pool: PoolState) -> Iterator[str]:
@@ -178,31 +188,38 @@ def _describe_faults_of_copies(pool: PoolState) -> Iterator[str]:
         yield text
 
 
-def _of_pool_space(subject: Subject, storage: StorageSeen, pool: PoolState) -> Iterator[Condition]:
+def _of_pool_space(
+    subject: Subject, storage: ObservedStorage, pool: PoolState
+) -> Iterator[Condition]:
     """Yield a condition if the pool is full or nearly full."""
     advice = "Add disks to the storage, or destroy retired volumes and snapshots"
-    if is_full(pool):
-        code = Code.STORAGE_FULL
+    if is_pool_full(pool):
+        code = ConditionCode.STORAGE_FULL
         since = _fault_since(storage, "full")
         yield _storage_condition(code, subject, since, f"is full. {advice}", code.severity)
-    elif "filling" in storage.began:
-        code = Code.STORAGE_FILLING
+    elif "filling" in storage.bad_states_since:
+        code = ConditionCode.STORAGE_FILLING
         problem = f"is {pool.used:.0%} full, and has {pool.free_mb} MB left. {advice}"
         severity = ERROR if pool.used >= ALMOST_FULL_SHARE else code.severity
         yield _storage_condition(code, subject, _fault_since(storage, "filling"), problem, severity)
 
 
-def _fault_since(storage: StorageSeen, fault_name: str) -> float:
+def _fault_since(storage: ObservedStorage, fault_name: str) -> float:
     """Return when this fault of the pool began, or else the time of the last response."""
-    return storage.began.get(fault_name, storage.at)
+    return storage.bad_states_since.get(fault_name, storage.at)
 
 
 def _storage_condition(
-    code: Code, subject: Subject, since: float, problem: str, severity: Severity, data: str = ""
+    code: ConditionCode,
+    subject: Subject,
+    since: float,
+    problem: str,
+    severity: Severity,
+    data: str = "",
 ) -> Condition:
     """Return a condition whose text is the name of the storage, followed by the `problem`."""
     text = f"{subject} {problem}"
-    return condition(code, subject, since, text, LIST_VOLUMES_COMMAND, severity, data)
+    return make_condition(code, subject, since, text, LIST_VOLUMES_COMMAND, severity, data)
 
 
 def replicated_volume_subject(volume: ReplicatedVolume) -> Subject:
@@ -212,5 +229,5 @@ def replicated_volume_subject(volume: ReplicatedVolume) -> Subject:
     belongs to no instance, so it is named by its id and its storage.
     """
     if volume.left is None:
-        return Subject(About.VOLUME, volume.path, volume.pod)
-    return Subject(About.VOLUME, volume.id, f"storage {volume.storage}")
+        return Subject(SubjectType.VOLUME, volume.path, volume.pod)
+    return Subject(SubjectType.VOLUME, volume.id, f"storage {volume.storage}")

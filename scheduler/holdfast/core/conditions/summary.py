@@ -21,7 +21,7 @@ from holdfast.core.conditions.blocked_stops import of_blocked_stops
 from holdfast.core.conditions.certificates import of_certificates
 from holdfast.core.conditions.checks import of_checks
 from holdfast.core.conditions.cluster import of_cluster
-from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code
+from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, ConditionCode
 from holdfast.core.conditions.condition import SERVICE, Condition
 from holdfast.core.conditions.decommission import of_decommission
 from holdfast.core.conditions.drills import of_drills
@@ -31,19 +31,19 @@ from holdfast.core.conditions.endpoints import of_endpoints
 from holdfast.core.conditions.guardrails import of_guardrails
 from holdfast.core.conditions.images import of_image_volumes
 from holdfast.core.conditions.instances import of_instances
-from holdfast.core.conditions.labels import of_labels
 from holdfast.core.conditions.mesos_versions import of_versioned_keys
 from holdfast.core.conditions.moves import of_moves
 from holdfast.core.conditions.plans import of_definition, of_plans, of_uninstall
 from holdfast.core.conditions.remedies.advice import with_remedies
 from holdfast.core.conditions.replicated_volumes import of_replicated_volumes
+from holdfast.core.conditions.reservation_labels import of_labels
 from holdfast.core.conditions.rule_runner import run_rule
 from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.conditions.shortages import of_shortages
 from holdfast.core.conditions.storage import of_storages
 from holdfast.core.conditions.too_many_down import of_too_many_down
 from holdfast.core.conditions.triggers import of_triggers
-from holdfast.core.conditions.vitals import UNKNOWN, Vitals
+from holdfast.core.conditions.vitals import NO_VITALS, Vitals
 from holdfast.core.conditions.volumes import of_volumes
 from holdfast.core.view import View
 from holdfast.printable import printable
@@ -52,17 +52,17 @@ from holdfast.service.redact import without_logins
 MAX_TEXT_LENGTH = 2000
 """The text of a condition or of a remedy is cut after this many characters."""
 
-_DOWN_ON_PURPOSE = (Code.INSTANCE_STOPPED, Code.INSTANCE_RESTARTING)
+_DOWN_ON_PURPOSE = (ConditionCode.INSTANCE_STOPPED, ConditionCode.INSTANCE_RESTARTING)
 """The codes of an instance that is down although nothing has failed."""
 
 _TERMINAL_COLOURS = re.compile(r"\x1b\[[0-9;]*m")
 """Matches the escape sequences for colours, which the output of a task may contain."""
 
-_POSITION_OF_CODE = {code: position for position, code in enumerate(Code)}
+_POSITION_OF_CODE = {code: position for position, code in enumerate(ConditionCode)}
 """The position of each code in `codes.py`. It sorts the conditions of equal severity."""
 
 
-class Verdict(StrEnum):
+class ServiceHealth(StrEnum):
     """The overall health of a service, which follows from its most severe condition."""
 
     HEALTHY = "healthy"
@@ -79,30 +79,30 @@ class Verdict(StrEnum):
     """The uninstall has ended, and no other condition exists."""
 
     @property
-    def words(self) -> str:
+    def phrase(self) -> str:
         """The phrase that follows the name of the service in a message, such as "is healthy"."""
         return _PHRASE_BY_HEALTH[self]
 
 
 _PHRASE_BY_HEALTH = {
-    Verdict.HEALTHY: "is healthy",
-    Verdict.CHANGING: "is changing",
-    Verdict.ATTENTION: "needs attention",
-    Verdict.FAILING: "has failures",
-    Verdict.CRITICAL: "waits for an operator",
-    Verdict.UNINSTALLED: "is uninstalled",
+    ServiceHealth.HEALTHY: "is healthy",
+    ServiceHealth.CHANGING: "is changing",
+    ServiceHealth.ATTENTION: "needs attention",
+    ServiceHealth.FAILING: "has failures",
+    ServiceHealth.CRITICAL: "waits for an operator",
+    ServiceHealth.UNINSTALLED: "is uninstalled",
 }
 
 _HEALTH_BY_HIGHEST_SEVERITY = {
-    INFO: Verdict.CHANGING,
-    WARNING: Verdict.ATTENTION,
-    ERROR: Verdict.FAILING,
-    CRITICAL: Verdict.CRITICAL,
+    INFO: ServiceHealth.CHANGING,
+    WARNING: ServiceHealth.ATTENTION,
+    ERROR: ServiceHealth.FAILING,
+    CRITICAL: ServiceHealth.CRITICAL,
 }
 
 
-def conditions(
-    view: View, vitals: Vitals = UNKNOWN, service_conditions: Iterable[Condition] | None = None
+def all_conditions(
+    view: View, vitals: Vitals = NO_VITALS, service_conditions: Iterable[Condition] | None = None
 ) -> list[Condition]:
     """Return all conditions of the service and of its scheduler, the most severe first.
 
@@ -112,10 +112,10 @@ def conditions(
     if service_conditions is None:
         service_conditions = of_service(view, vitals)
     scheduler_conditions = of_scheduler([view], view.connected, vitals)
-    return in_order([*scheduler_conditions, *service_conditions])
+    return sorted_for_display([*scheduler_conditions, *service_conditions])
 
 
-def of_service(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:
+def of_service(view: View, vitals: Vitals = NO_VITALS) -> list[Condition]:
     """Return the conditions of the service, unsorted, and without those of the scheduler."""
     if view.uninstalling is not None:
         return _run(of_uninstall, view)
@@ -158,7 +158,9 @@ def of_service(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:
 
 def _run(rule: Callable[[View], Iterable[Condition]], view: View) -> list[Condition]:
     """Return the conditions that the rule finds. An exception becomes a further condition."""
-    return run_rule(partial(rule, view), bug_subject=SERVICE, bug_since=view.begun, now=view.at)
+    return run_rule(
+        partial(rule, view), bug_subject=SERVICE, bug_since=view.core_started_at, now=view.taken_at
+    )
 
 
 def _add_remedies(view: View, plain_conditions: list[Condition]) -> list[Condition]:
@@ -180,7 +182,7 @@ def _add_remedies(view: View, plain_conditions: list[Condition]) -> list[Conditi
     return advised_conditions
 
 
-def in_order(conditions: Iterable[Condition]) -> list[Condition]:
+def sorted_for_display(conditions: Iterable[Condition]) -> list[Condition]:
     """Return the conditions with the most severe first, and with texts that are safe to show."""
     return sorted(
         (_with_safe_texts(condition) for condition in conditions),
@@ -202,13 +204,15 @@ def _safe_text(text: str) -> str:
     return printable(without_logins(without_colours), MAX_TEXT_LENGTH)
 
 
-def verdict(conditions: Collection[Condition]) -> Verdict:
+def service_health(conditions: Collection[Condition]) -> ServiceHealth:
     """Return the overall health of a service that has these conditions."""
-    if conditions and all(condition.code is Code.UNINSTALLED for condition in conditions):
-        return Verdict.UNINSTALLED
+    if conditions and all(condition.code is ConditionCode.UNINSTALLED for condition in conditions):
+        return ServiceHealth.UNINSTALLED
     severities = [
-        condition.severity for condition in conditions if condition.code is not Code.SERVICE_NOTE
+        condition.severity
+        for condition in conditions
+        if condition.code is not ConditionCode.SERVICE_NOTE
     ]
     if not severities:
-        return Verdict.HEALTHY
+        return ServiceHealth.HEALTHY
     return _HEALTH_BY_HIGHEST_SEVERITY[max(severities)]

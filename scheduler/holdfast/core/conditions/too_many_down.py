@@ -10,11 +10,11 @@ reported. Two instances that are both stopped on purpose are not reported.
 
 from collections.abc import Collection, Iterator
 
-from holdfast.core.conditions.codes import ERROR, Code
-from holdfast.core.conditions.condition import About, Condition, Subject
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.codes import ERROR, ConditionCode
+from holdfast.core.conditions.condition import Condition, Subject, SubjectType
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.conditions.instance_state import is_down_and_not_serving
-from holdfast.core.conditions.remedies.advice import RECOVER
+from holdfast.core.conditions.remedies.advice import RECOVER_COMMAND
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
@@ -39,14 +39,14 @@ def of_too_many_down(view: View, instance_conditions: Collection[Condition]) -> 
 def _shows_instance_down(view: View, condition: Condition) -> bool:
     """Return whether the condition is about an instance that is down, or is no longer ready."""
     name = condition.subject.name
-    if condition.code is Code.READINESS_LOST:
-        return name in view.upkeep.unready
-    return condition.subject.about is About.INSTANCE and is_down_and_not_serving(view, name)
+    if condition.code is ConditionCode.READINESS_LOST:
+        return name in view.maintenance.unready
+    return condition.subject.about is SubjectType.INSTANCE and is_down_and_not_serving(view, name)
 
 
 def _of_pod_type(view: View, spec: PodSpec, down: Collection[Condition]) -> Iterator[Condition]:
     """Yield a condition if too many instances are down. `down` has one condition for each."""
-    any_lost_readiness = any(condition.code is Code.READINESS_LOST for condition in down)
+    any_lost_readiness = any(condition.code is ConditionCode.READINESS_LOST for condition in down)
     tolerated_count = max(spec.max_unavailable, 1)
     if any_lost_readiness:
         # Lost readiness is only a warning, which says that the service still serves. That would be
@@ -70,18 +70,18 @@ def _of_pod_type(view: View, spec: PodSpec, down: Collection[Condition]) -> Iter
             text += f", and max-unavailable is {spec.max_unavailable}"
     # The condition began when the first instance beyond the tolerated count went down.
     since = sorted(condition.since for condition in down)[tolerated_count]
-    subject = Subject(About.POD, spec.type)
+    subject = Subject(SubjectType.POD, spec.type)
     names = [condition.subject.name for condition in most_severe_first]
     command = _first_command(down)
-    yield affecting(
-        view, Code.TOO_MANY_DOWN, subject, since, text, command, instances=names, data=data
+    yield make_instance_condition(
+        view, ConditionCode.TOO_MANY_DOWN, subject, since, text, command, instances=names, data=data
     )
 
 
 def _first_command(down: Collection[Condition]) -> str:
     """Return the command that an operator should type first."""
-    if not all(condition.code is Code.READINESS_LOST for condition in down):
-        return RECOVER
+    if not all(condition.code is ConditionCode.READINESS_LOST for condition in down):
+        return RECOVER_COMMAND
     # All instances still run, so `holdfast recover` has nothing to offer. Take the command of the
     # instance with the lowest index. The length in the key puts db-2 before db-10.
     first = min(down, key=lambda condition: (len(condition.subject.name), condition.subject.name))

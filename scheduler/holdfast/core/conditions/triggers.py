@@ -11,11 +11,11 @@ snapshot of the service.
 
 from collections.abc import Iterator
 
-from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.condition import About, Condition, Subject, condition
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.conditions.condition import Condition, Subject, SubjectType, make_condition
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.triggers import Trigger, TriggerRecord
-from holdfast.core.triggers.due import late_times, why
+from holdfast.core.triggers.due import describe_trigger, late_times
 from holdfast.core.triggers.obstacles import has_steps
 from holdfast.core.view import View
 from holdfast.service.model import PlanSpec
@@ -25,7 +25,7 @@ from holdfast.service.plan_parameters import tasks_of
 def of_triggers(view: View) -> Iterator[Condition]:
     """Yield the conditions of all automatic plans that have anything to launch."""
     for name, plan in view.service.triggered.items():
-        record = view.triggers.get(name)
+        record = view.trigger_records.get(name)
         if record is None or not has_steps(view.service, plan):
             continue
         yield from _of_late_plan(view, plan, record)
@@ -41,18 +41,23 @@ def _of_late_plan(view: View, plan: PlanSpec, record: TriggerRecord) -> Iterator
     if not deadlines:
         return
     trigger = min(deadlines, key=lambda trigger: deadlines[trigger])
-    if deadlines[trigger] >= view.at:
+    if deadlines[trigger] >= view.taken_at:
         return
     subject = _subject(plan)
-    missed_run = _describe_missed_run(trigger, record, view.at)
+    missed_run = _describe_missed_run(trigger, record, view.taken_at)
     text = f"{subject} is late: {missed_run}{_delay_suffix(view, record)}"
-    yield condition(Code.PLAN_LATE, subject, deadlines[trigger], text, _show_command(plan))
+    yield make_condition(
+        ConditionCode.PLAN_LATE, subject, deadlines[trigger], text, _show_command(plan)
+    )
 
 
 def _describe_missed_run(trigger: Trigger, record: TriggerRecord, now: float) -> str:
     if trigger is not Trigger.SCHEDULE:
         due_since = record.changed_at if trigger is Trigger.CHANGE else record.grown_at
-        return f"it is due for {duration(now - due_since)}, because {why(trigger, record)}"
+        return (
+            f"it is due for {duration(now - due_since)}, because"
+            f" {describe_trigger(trigger, record)}"
+        )
     last_complete_run_began = record.proven
     if last_complete_run_began:
         return f"its last complete run began {duration(now - last_complete_run_began)} ago"
@@ -61,11 +66,11 @@ def _describe_missed_run(trigger: Trigger, record: TriggerRecord, now: float) ->
 
 def _delay_suffix(view: View, record: TriggerRecord) -> str:
     """Return a further sentence that says what delays the plan, or "" if that is not known."""
-    if wait_reason := view.plan_waits.get(record.plan):
+    if wait_reason := view.triggered_plan_waits.get(record.plan):
         return f". It waits: {wait_reason.removeprefix('it waits ')}"
-    open_run = record.open
+    open_run = record.open_run
     if open_run is not None:
-        return f". Run {open_run.number} began {duration(view.at - open_run.began)} ago"
+        return f". Run {open_run.number} began {duration(view.taken_at - open_run.began)} ago"
     return ""
 
 
@@ -79,12 +84,12 @@ def _of_suspended_plan(plan: PlanSpec, record: TriggerRecord) -> Iterator[Condit
         # A rebuild of lost scheduler state also leaves a plan suspended, and without any run.
         text += " or a rebuild of the state"
     command = f"holdfast plan resume {plan.name}"
-    yield condition(Code.PLAN_SUSPENDED, subject, record.suspended_at, text, command)
+    yield make_condition(ConditionCode.PLAN_SUSPENDED, subject, record.suspended_at, text, command)
 
 
 def _of_timed_out_task(plan: PlanSpec, record: TriggerRecord) -> Iterator[Condition]:
     """Yield a condition if the run under way has stopped a task that exceeded its `timeout`."""
-    run = record.open
+    run = record.open_run
     if run is None or not run.timed_out:
         return
     subject = _subject(plan)
@@ -92,26 +97,33 @@ def _of_timed_out_task(plan: PlanSpec, record: TriggerRecord) -> Iterator[Condit
         f"{subject} has stopped {run.timed_out}, which did not end within its `timeout`, and"
         " tries it again"
     )
-    yield condition(Code.PLAN_TIMED_OUT, subject, run.timed_out_at, text, _show_command(plan))
+    yield make_condition(
+        ConditionCode.PLAN_TIMED_OUT, subject, run.timed_out_at, text, _show_command(plan)
+    )
 
 
 def _of_missing_secret(view: View, plan: PlanSpec) -> Iterator[Condition]:
     """Yield a condition for the first task of the plan whose own secrets cannot be delivered."""
     for pod_spec, task_spec in tasks_of(view.service, plan):
-        if why_missing := view.shortage.of_own(pod_spec, [task_spec.name]):
+        if why_missing := view.shortage.why_task_secrets_missing(pod_spec, [task_spec.name]):
             subject = _subject(plan)
             text = f"{subject} cannot run: {why_missing}"
             # No server needs this secret, so the impact on the data is that of a late plan.
-            data = Code.PLAN_LATE.data
+            data = ConditionCode.PLAN_LATE.data
             command = _show_command(plan)
-            yield condition(
-                Code.SECRET_MISSING, subject, view.short_since, text, command, data=data
+            yield make_condition(
+                ConditionCode.SECRET_MISSING,
+                subject,
+                view.shortage_changed_at,
+                text,
+                command,
+                data=data,
             )
             return
 
 
 def _subject(plan: PlanSpec) -> Subject:
-    return Subject(About.PLAN, plan.name)
+    return Subject(SubjectType.PLAN, plan.name)
 
 
 def _show_command(plan: PlanSpec) -> str:

@@ -14,11 +14,15 @@ them with the view, a snapshot of the service, and with the volume's last measur
 
 from typing import NamedTuple
 
-from holdfast.core.conditions.codes import ERROR, INFO, WARNING, Code, Severity
-from holdfast.core.conditions.condition import About, Condition, Subject
-from holdfast.core.conditions.data import affecting
-from holdfast.core.conditions.evidence_age import running_since, severity_of_missing_report
-from holdfast.core.evidence.volumes import OLD_EXECUTOR_SECONDS, SILENT_SECONDS, Measured
+from holdfast.core.conditions.codes import ERROR, INFO, WARNING, ConditionCode, Severity
+from holdfast.core.conditions.condition import Condition, Subject, SubjectType
+from holdfast.core.conditions.data_impact import make_instance_condition
+from holdfast.core.conditions.missing_reports import running_since, severity_of_missing_report
+from holdfast.core.evidence.volumes import (
+    OLD_EXECUTOR_SECONDS,
+    STALE_RESULT_SECONDS,
+    VolumeMeasurement,
+)
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.volumes import AnyVolume
 from holdfast.core.launch.executor_release import release_of
@@ -49,7 +53,7 @@ class _MeasurementGap(NamedTuple):
 
 
 def silent_executor_condition(
-    view: View, pod: Pod, volume: AnyVolume, measurement: Measured | None
+    view: View, pod: Pod, volume: AnyVolume, measurement: VolumeMeasurement | None
 ) -> Condition | None:
     """Return a condition if the executor of a replicated volume has missed two reports; else None.
 
@@ -62,12 +66,12 @@ def silent_executor_condition(
         return None
     if severity_of_missing_report(view, started_at, TWO_MISSED_REPORTS_SECONDS) is INFO:
         return None
-    subscribed_since = view.evidence.listening or 0.0
-    silent_since = max(started_at, measurement.heard if measurement else subscribed_since)
-    if view.at < silent_since + TWO_MISSED_REPORTS_SECONDS:
+    subscribed_since = view.evidence.listening_since or 0.0
+    silent_since = max(started_at, measurement.reported_at if measurement else subscribed_since)
+    if view.taken_at < silent_since + TWO_MISSED_REPORTS_SECONDS:
         return None
-    subject = Subject(About.VOLUME, volume.path, pod.name)
-    silence = duration(view.at - silent_since)
+    subject = Subject(SubjectType.VOLUME, volume.path, pod.name)
+    silence = duration(view.taken_at - silent_since)
     text = (
         f"{subject} was not measured for {silence}, because its executor is"
         f" silent. {pod.name} may have died during a write that hangs, which Mesos does not notice."
@@ -75,77 +79,83 @@ def silent_executor_condition(
     )
     command = f"holdfast logs {pod.name}"
     data = "What was synced is in the storage."
-    return affecting(view, Code.VOLUME_UNMEASURED, subject, silent_since, text, command, data=data)
+    return make_instance_condition(
+        view, ConditionCode.VOLUME_UNMEASURED, subject, silent_since, text, command, data=data
+    )
 
 
 def unmeasured_condition(
-    view: View, pod: Pod, volume: AnyVolume, measurement: Measured | None
+    view: View, pod: Pod, volume: AnyVolume, measurement: VolumeMeasurement | None
 ) -> Condition | None:
     """Return the condition of a volume without a fresh measurement, or None if none is due yet."""
     started_at = running_since(pod)
     if started_at is None:
         return None
-    is_subscribed = view.evidence.listening is not None
+    is_subscribed = view.evidence.listening_since is not None
     if measurement is None and not is_subscribed:
         return None
     features = release_of(pod.executor).features
     if VOLUME_USE not in features:
         return None  # This executor is too old to measure volumes.
     reports_every_minute = EVIDENCE in features
-    grace_seconds = SILENT_SECONDS if reports_every_minute else OLD_EXECUTOR_SECONDS
+    grace_seconds = STALE_RESULT_SECONDS if reports_every_minute else OLD_EXECUTOR_SECONDS
     silence_severity = severity_of_missing_report(view, started_at, grace_seconds)
 
-    if measurement is None or measurement.heard < started_at - FIRST_REPORT_SECONDS:
+    if measurement is None or measurement.reported_at < started_at - FIRST_REPORT_SECONDS:
         # No report has come from the executor that runs now.
         gap = _gap_before_first_report(view, started_at, silence_severity)
-    elif view.at >= measurement.probe_expires:
-        gap = _gap_in_probes(volume, measurement, view.at, silence_severity)
+    elif view.taken_at >= measurement.probe_expires:
+        gap = _gap_in_probes(volume, measurement, view.taken_at, silence_severity)
     else:
-        gap = _gap_in_counts(measurement, started_at, view.at)
+        gap = _gap_in_counts(measurement, started_at, view.taken_at)
     if gap is None:
         return None
 
-    subject = Subject(About.VOLUME, volume.path, pod.name)
+    subject = Subject(SubjectType.VOLUME, volume.path, pod.name)
     if gap.severity is INFO:
         text = f"{subject} waits to be measured"
         command = ""
     else:
-        text = f"{subject} was not measured for {duration(view.at - gap.since)}: {gap.why}"
+        text = f"{subject} was not measured for {duration(view.taken_at - gap.since)}: {gap.why}"
         command = f"holdfast logs {pod.name}"
-    return affecting(view, Code.VOLUME_UNMEASURED, subject, gap.since, text, command, gap.severity)
+    return make_instance_condition(
+        view, ConditionCode.VOLUME_UNMEASURED, subject, gap.since, text, command, gap.severity
+    )
 
 
 def _gap_before_first_report(
     view: View, started_at: float, silence_severity: Severity
 ) -> _MeasurementGap | None:
     """Return the gap since a report could first arrive, or None if the executor is very new."""
-    subscribed_since = view.evidence.listening or 0.0
+    subscribed_since = view.evidence.listening_since or 0.0
     started_while_subscribed = started_at >= subscribed_since
-    if started_while_subscribed and view.at < started_at + FIRST_REPORT_SECONDS:
+    if started_while_subscribed and view.taken_at < started_at + FIRST_REPORT_SECONDS:
         return None
     return _MeasurementGap(max(subscribed_since, started_at), silence_severity, _NO_REPORT)
 
 
 def _gap_in_probes(
-    volume: AnyVolume, measurement: Measured, now: float, silence_severity: Severity
+    volume: AnyVolume, measurement: VolumeMeasurement, now: float, silence_severity: Severity
 ) -> _MeasurementGap:
     """Return the gap since the last probe of the file system, which has expired."""
-    last_report_at = measurement.heard
-    still_reports = now < last_report_at + SILENT_SECONDS
-    has_reported_without_probe = last_report_at > measurement.probed + FIRST_REPORT_SECONDS
+    last_report_at = measurement.reported_at
+    still_reports = now < last_report_at + STALE_RESULT_SECONDS
+    has_reported_without_probe = last_report_at > measurement.probed_at + FIRST_REPORT_SECONDS
     if still_reports and has_reported_without_probe:
         device = "storage" if volume.storage else "disk"
-        return _MeasurementGap(measurement.probed, ERROR, f"its {device} does not respond")
-    return _MeasurementGap(measurement.probed, silence_severity, _NO_REPORT)
+        return _MeasurementGap(measurement.probed_at, ERROR, f"its {device} does not respond")
+    return _MeasurementGap(measurement.probed_at, silence_severity, _NO_REPORT)
 
 
-def _gap_in_counts(measurement: Measured, started_at: float, now: float) -> _MeasurementGap | None:
+def _gap_in_counts(
+    measurement: VolumeMeasurement, started_at: float, now: float
+) -> _MeasurementGap | None:
     """Return the gap since the last count of the files, or None if no count is due."""
     if measurement.fault is not None:
         return None  # The fault has its own condition.
     if now >= measurement.count_expires:
         why = "`du` fails or hangs when it counts the files"
-        return _MeasurementGap(measurement.counted or started_at, WARNING, why)
-    if now >= started_at + SILENT_SECONDS:
+        return _MeasurementGap(measurement.counted_at or started_at, WARNING, why)
+    if now >= started_at + STALE_RESULT_SECONDS:
         return _MeasurementGap(started_at, INFO)  # The first count of a huge volume is under way.
     return None

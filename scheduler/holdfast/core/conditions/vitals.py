@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 
-class Failing(NamedTuple):
+class BackgroundFailure(NamedTuple):
     """A background job of the scheduler that keeps failing."""
 
     since: float
@@ -24,9 +24,9 @@ class Failing(NamedTuple):
 class RecordsCopy(NamedTuple):
     """The state of the job that copies the scheduler's records from ZooKeeper to a repository."""
 
-    at: float
+    copied_at: float
     """When the last copy succeeded. Before the first success, when the scheduler began to try."""
-    failing: Failing | None = None
+    failing: BackgroundFailure | None = None
     """How the job has failed since then, or None if it has not failed."""
 
 
@@ -37,7 +37,7 @@ class FailingLogin(NamedTuple):
     """When the failures began."""
     why: str
     """The reason for the latest failure."""
-    ends: float
+    token_expires_at: float
     """When the last token expires or has expired. It is 0 if no expiry is known."""
 
 
@@ -58,41 +58,41 @@ class Vitals:
 
     now: float | None = None
     """The time on the core's clock, or None if it is not known."""
-    store_lost: float | None = None
+    zookeeper_lost_since: float | None = None
     """Since when ZooKeeper does not answer, or None while it answers."""
     api_certificate_ends: float | None = None
     """When the TLS certificate of the API expires, or None if the API has no certificate."""
-    notifications: Mapping[str, int] = field(default_factory=dict)
+    pending_notifications: Mapping[str, int] = field(default_factory=dict)
     """By route (a receiver of notifications), the number of notifications that wait to be sent."""
-    routes: Mapping[str, Failing] = field(default_factory=dict)
+    failing_routes: Mapping[str, BackgroundFailure] = field(default_factory=dict)
     """By route, the failure that keeps its notifications from being sent."""
-    announcements: Mapping[tuple[str, str], Failing] = field(default_factory=dict)
+    failing_announcements: Mapping[tuple[str, str], BackgroundFailure] = field(default_factory=dict)
     """By (service, endpoint), the failure of the `on-change` shell command, which publishes the
     addresses of the endpoint."""
     records_copy: RecordsCopy | None = None
     """The state of the copies of the records, or None if no repository is configured for them."""
-    tokens: Mapping[str, float] = field(default_factory=dict)
+    token_expiries: Mapping[str, float] = field(default_factory=dict)
     """By name, when each access token of the API expires."""
-    credentials_invalid: float | None = None
+    credentials_invalid_since: float | None = None
     """Since when the file of `--api-credentials` is invalid, or None."""
     login: FailingLogin | None = None
     """The failure of the service account's login, or None."""
     standbys: TooFewStandbys | None = None
     """The lack of standby schedulers, or None if enough exist."""
-    refused_inputs: Failing | None = None
+    refused_inputs: BackgroundFailure | None = None
     """Why this scheduler has refused its own files or variables at its start, or None."""
-    behind_since: float | None = None
+    lagging_since: float | None = None
     """Since when the snapshots that the API reads may lack messages that the master has sent, as
     when the scheduler has a backlog of events. It is None while the snapshots are current."""
     master_silence: float = 0.0
     """For how many seconds a response or a heartbeat of the master has been outstanding."""
 
-    def is_behind(self, seconds: float) -> bool:
+    def has_lagged_for(self, seconds: float) -> bool:
         """Return whether the API's snapshots have lagged for at least this many seconds."""
-        if self.behind_since is None or self.now is None:
+        if self.lagging_since is None or self.now is None:
             return False
-        return self.now - self.behind_since >= seconds
+        return self.now - self.lagging_since >= seconds
 
 
-UNKNOWN = Vitals()
+NO_VITALS = Vitals()
 """The vitals for a caller that has no scheduler process to ask, such as the core or a test."""

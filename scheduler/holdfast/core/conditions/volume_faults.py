@@ -10,28 +10,30 @@ them with the view, a snapshot of the service.
 
 from collections.abc import Iterator
 
-from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.condition import About, Condition, Subject
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.conditions.condition import Condition, Subject, SubjectType
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.conditions.storage import LIST_VOLUMES_COMMAND
-from holdfast.core.evidence.volumes import Fault, Measured
+from holdfast.core.evidence.volumes import FileSystemFault, VolumeMeasurement
 from holdfast.core.instances.volumes import AnyVolume
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
 from holdfast_executor.contract.volume_use import DENIED, READ_ONLY, VANISHED
 
 _CODE_AND_SYMPTOM = {
-    READ_ONLY: (Code.VOLUME_READ_ONLY, "its file system is read-only"),
-    DENIED: (Code.VOLUME_READ_ONLY, "its directory refuses writes"),
-    VANISHED: (Code.VOLUME_VANISHED, "it is no longer there"),
+    READ_ONLY: (ConditionCode.VOLUME_READ_ONLY, "its file system is read-only"),
+    DENIED: (ConditionCode.VOLUME_READ_ONLY, "its directory refuses writes"),
+    VANISHED: (ConditionCode.VOLUME_VANISHED, "it is no longer there"),
 }
 """By the kind of fault, the code of the condition and the description for operators."""
 
-_DEFAULT_CODE_AND_SYMPTOM = (Code.VOLUME_IO_ERROR, "its file system gives errors")
+_DEFAULT_CODE_AND_SYMPTOM = (ConditionCode.VOLUME_IO_ERROR, "its file system gives errors")
 """The same for all other kinds, including kinds that only a later executor knows."""
 
 
-def stored_fault(volume: AnyVolume, measurement: Measured | None) -> Fault | None:
+def stored_fault(
+    volume: AnyVolume, measurement: VolumeMeasurement | None
+) -> FileSystemFault | None:
     """Return the fault that is stored in the record of a local volume, or None.
 
     A vanished volume always counts. Any other stored fault comes from an earlier scheduler, and
@@ -42,14 +44,16 @@ def stored_fault(volume: AnyVolume, measurement: Measured | None) -> Fault | Non
         error = "its directory is missing or empty"
         if measurement and measurement.fault and measurement.fault.kind == VANISHED:
             error = measurement.fault.error
-        return Fault(VANISHED, vanished_since, error)
+        return FileSystemFault(VANISHED, vanished_since, error)
     if measurement is None and volume.fault is not None:
         kind, since = volume.fault
-        return Fault(kind, since, "when it was last measured")
+        return FileSystemFault(kind, since, "when it was last measured")
     return None
 
 
-def local_fault_condition(view: View, pod: Pod, volume: AnyVolume, fault: Fault) -> Condition:
+def local_fault_condition(
+    view: View, pod: Pod, volume: AnyVolume, fault: FileSystemFault
+) -> Condition:
     """Return the condition for a fault of a volume on the agent's disk."""
     code, symptom = _CODE_AND_SYMPTOM.get(fault.kind, _DEFAULT_CODE_AND_SYMPTOM)
     if fault.kind != READ_ONLY:
@@ -61,25 +65,25 @@ def local_fault_condition(view: View, pod: Pod, volume: AnyVolume, fault: Fault)
         advice = f"Look at the disks and the kernel log of {host}"
         if volume.vanished is not None:
             advice += ". Mount the disk or return the directory"
-    subject = Subject(About.VOLUME, volume.path, pod.name)
+    subject = Subject(SubjectType.VOLUME, volume.path, pod.name)
     text = f"{subject}: {symptom}. {advice}"
-    return affecting(view, code, subject, fault.since, text, LIST_VOLUMES_COMMAND)
+    return make_instance_condition(view, code, subject, fault.since, text, LIST_VOLUMES_COMMAND)
 
 
 def of_replicated_fault(
-    view: View, pod: Pod, volume: AnyVolume, fault: Fault, reported_at: float
+    view: View, pod: Pod, volume: AnyVolume, fault: FileSystemFault, reported_at: float
 ) -> Iterator[Condition]:
     """Yield the condition for a fault of a replicated volume, if that mount is still in use.
 
     Such a fault ends with its mount. So it is ignored if the instance has no live task, or was
     launched again after the report.
     """
-    launched_at = min((task.launched for task in pod.tasks if task.live), default=None)
+    launched_at = min((task.launched_at for task in pod.tasks if task.live), default=None)
     if pod.reservation is None or launched_at is None or reported_at < launched_at:
         return
     if fault.kind == VANISHED:
         # Only the mount is gone. The image is still in the storage.
-        code = Code.VOLUME_IO_ERROR
+        code = ConditionCode.VOLUME_IO_ERROR
         symptom = "it is no longer mounted"
     else:
         code, symptom = _CODE_AND_SYMPTOM.get(fault.kind, _DEFAULT_CODE_AND_SYMPTOM)
@@ -94,7 +98,7 @@ def of_replicated_fault(
             " A restart attaches it again"
         )
         command = f"holdfast pod restart {pod.name}"
-    subject = Subject(About.VOLUME, volume.path, pod.name)
+    subject = Subject(SubjectType.VOLUME, volume.path, pod.name)
     text = f"{subject}: {symptom}. {advice}"
     data = "Writes fail. What was synced before is in the storage."
-    yield affecting(view, code, subject, fault.since, text, command, data=data)
+    yield make_instance_condition(view, code, subject, fault.since, text, command, data=data)

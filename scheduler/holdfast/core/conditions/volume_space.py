@@ -15,11 +15,16 @@ import math
 import shlex
 from collections.abc import Iterator
 
-from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.condition import About, Condition, Subject
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.conditions.condition import Condition, Subject, SubjectType
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.conditions.storage import LIST_VOLUMES_COMMAND
-from holdfast.core.evidence.volumes import ENOUGH_MB, Measured, Short, shortages
+from holdfast.core.evidence.volumes import (
+    ENOUGH_MB,
+    VolumeMeasurement,
+    VolumeShortage,
+    current_shortages,
+)
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.volumes import AnyVolume
 from holdfast.core.records.pods import Pod
@@ -45,7 +50,9 @@ class VolumeSpace:
     DISK_SOON are forecasts from the rate at which the data grows.
     """
 
-    def __init__(self, view: View, pod: Pod, volume: AnyVolume, measurement: Measured) -> None:
+    def __init__(
+        self, view: View, pod: Pod, volume: AnyVolume, measurement: VolumeMeasurement
+    ) -> None:
         self._view = view
         """The snapshot of the service."""
         self._pod = pod
@@ -54,9 +61,9 @@ class VolumeSpace:
         """The record of the volume."""
         self._measurement = measurement
         """The executor's last measurement of the volume's file system."""
-        self._used_mb = view.used[volume.id].used if volume.id in view.used else 0.0
+        self._used_mb = view.volume_use[volume.id].used if volume.id in view.volume_use else 0.0
         """The size of the files on the volume, or 0 if it is not known."""
-        self._shortages = set(shortages(measurement, volume.size_mb, self._used_mb))
+        self._shortages = set(current_shortages(measurement, volume.size_mb, self._used_mb))
         """The present shortages, without the forecasts."""
         self._host = pod.reservation.hostname if pod.reservation else ""
         """The host of the instance's agent."""
@@ -73,20 +80,22 @@ class VolumeSpace:
         `is_growth_proposed` means that a growth already waits for an operator's approval. That has
         its own condition, so a lack of space that the growth will end is not reported here.
         """
-        if Short.FULL in self._shortages:
-            yield self._condition(Code.VOLUME_FULL, Short.FULL, self._describe_full_volume())
+        if VolumeShortage.FULL in self._shortages:
+            yield self._condition(
+                ConditionCode.VOLUME_FULL, VolumeShortage.FULL, self._describe_full_volume()
+            )
             return
-        if Short.INODES in self._shortages:
+        if VolumeShortage.INODES in self._shortages:
             text = f"{self._file_system} has {self._inodes_left}; each file needs one"
-            yield self._condition(Code.INODES_LOW, Short.INODES, text)
+            yield self._condition(ConditionCode.INODES_LOW, VolumeShortage.INODES, text)
         if not self._volume.grows_in_use:
             yield from self._of_local_volume(is_growth_proposed)
         elif not is_growth_proposed:
             yield from self._of_replicated_volume()
 
     def _describe_full_volume(self) -> str:
-        lacks_space = Short.DISK in self._shortages
-        lacks_inodes = Short.INODES in self._shortages
+        lacks_space = VolumeShortage.DISK in self._shortages
+        lacks_inodes = VolumeShortage.INODES in self._shortages
         if self._volume.grows_in_use:
             text = f"it is full: {self._space_left}"
             return f"{text}, and {self._inodes_left}" if lacks_inodes else text
@@ -106,35 +115,37 @@ class VolumeSpace:
         """Yield the worst lack of space. A present shortage comes before a forecast."""
         size_mb = self._volume.size_mb
         use = f"{self._used_mb:.0f} of {size_mb:g} MB are used"
-        volume_rate = self._measurement.rates.get(Short.SIZE_SOON)
-        disk_rate = self._measurement.rates.get(Short.DISK_SOON)
-        if Short.SIZE in self._shortages and not is_growth_proposed:
-            yield self._condition(Code.VOLUME_FILLING, Short.SIZE, use)
-        elif Short.DISK in self._shortages:
+        volume_rate = self._measurement.growth_rates.get(VolumeShortage.SIZE_SOON)
+        disk_rate = self._measurement.growth_rates.get(VolumeShortage.DISK_SOON)
+        if VolumeShortage.SIZE in self._shortages and not is_growth_proposed:
+            yield self._condition(ConditionCode.VOLUME_FILLING, VolumeShortage.SIZE, use)
+        elif VolumeShortage.DISK in self._shortages:
             text = f"{self._file_system} has {self._space_left}"
-            yield self._condition(Code.DISK_FILLING, Short.DISK, text)
+            yield self._condition(ConditionCode.DISK_FILLING, VolumeShortage.DISK, text)
         elif volume_rate and not is_growth_proposed and not self._grows_automatically():
             text = f"{_describe_forecast(size_mb - self._used_mb, volume_rate)}; {use}"
-            yield self._condition(Code.VOLUME_FULL_SOON, Short.SIZE_SOON, text)
+            yield self._condition(ConditionCode.VOLUME_FULL_SOON, VolumeShortage.SIZE_SOON, text)
         elif disk_rate:
             forecast = _describe_forecast(self._measurement.free, disk_rate)
             text = f"{self._file_system} is {forecast}; it has {self._space_left}"
-            yield self._condition(Code.VOLUME_FULL_SOON, Short.DISK_SOON, text)
+            yield self._condition(ConditionCode.VOLUME_FULL_SOON, VolumeShortage.DISK_SOON, text)
 
     def _of_replicated_volume(self) -> Iterator[Condition]:
         """Yield the worst lack of space. Size and file system are the same limit here."""
-        for shortage in (Short.SIZE, Short.DISK):
+        for shortage in (VolumeShortage.SIZE, VolumeShortage.DISK):
             if shortage in self._shortages:
-                yield self._condition(Code.VOLUME_FILLING, shortage, f"it has {self._space_left}")
+                yield self._condition(
+                    ConditionCode.VOLUME_FILLING, shortage, f"it has {self._space_left}"
+                )
                 return
         if self._grows_automatically():
             return
-        rates = self._measurement.rates
-        for shortage in (Short.DISK_SOON, Short.SIZE_SOON):
+        rates = self._measurement.growth_rates
+        for shortage in (VolumeShortage.DISK_SOON, VolumeShortage.SIZE_SOON):
             if shortage in rates:
                 forecast = _describe_forecast(self._measurement.free, rates[shortage])
                 text = f"{forecast}; it has {self._space_left}"
-                yield self._condition(Code.VOLUME_FULL_SOON, shortage, text)
+                yield self._condition(ConditionCode.VOLUME_FULL_SOON, shortage, text)
                 return
 
     def _grows_automatically(self) -> bool:
@@ -143,24 +154,29 @@ class VolumeSpace:
         rule = spec.grow if spec is not None else None
         return rule is not None and not rule.approve and self._volume.size_mb < rule.up_to_mb
 
-    def _condition(self, code: Code, shortage: Short, text: str) -> Condition:
+    def _condition(self, code: ConditionCode, shortage: VolumeShortage, text: str) -> Condition:
         """Return the condition for the shortage. Append a hint to the text if one applies."""
         measurement = self._measurement
         notable_deleted_mb = max(_MIN_DELETED_MB, self._used_mb / _DELETED_SHARE_DIVISOR)
         deleted_mb = measurement.deleted
         if self._volume.grows_in_use:
             text += ". It can grow without a restart"
-        elif shortage is not Short.INODES and deleted_mb >= notable_deleted_mb:
+        elif shortage is not VolumeShortage.INODES and deleted_mb >= notable_deleted_mb:
             text += f". {deleted_mb:.0f} MB are in deleted files that a process still holds open"
-        subject = Subject(About.VOLUME, self._volume.path, self._pod.name)
+        subject = Subject(SubjectType.VOLUME, self._volume.path, self._pod.name)
         # If the beginning of the shortage is not known, take the time of the last report.
-        since = measurement.short.get(shortage, measurement.heard or self._view.at)
+        since = measurement.shortages.get(shortage, measurement.reported_at or self._view.taken_at)
         command = self._command(shortage)
-        return affecting(self._view, code, subject, since, f"{subject}: {text}", command)
+        return make_instance_condition(
+            self._view, code, subject, since, f"{subject}: {text}", command
+        )
 
-    def _command(self, shortage: Short) -> str:
+    def _command(self, shortage: VolumeShortage) -> str:
         """Return the command to grow the volume if growth is possible and helps, else a listing."""
-        growth_helps = self._volume.grows_in_use or shortage in (Short.SIZE, Short.SIZE_SOON)
+        growth_helps = self._volume.grows_in_use or shortage in (
+            VolumeShortage.SIZE,
+            VolumeShortage.SIZE_SOON,
+        )
         if not growth_helps:
             return LIST_VOLUMES_COMMAND
         arguments = growth_arguments(self._view, self._pod.name, self._volume)
@@ -172,7 +188,7 @@ def growth_arguments(view: View, name: str, volume: AnyVolume) -> tuple[str, ...
 
     Return an empty tuple if the volume cannot grow, or if its disk is known to lack the space.
     """
-    use = view.used.get(volume.id)
+    use = view.volume_use.get(volume.id)
     used_mb = use.used if use else 0.0
     new_size_mb = _round_up_to_two_digits(GROWTH_FACTOR * max(volume.size_mb, used_mb))
     specs_by_path = _volume_specs_by_path(view, type_of(name))
@@ -196,7 +212,7 @@ def _free_disk_mb(view: View, volume: AnyVolume) -> float:
     measurement = view.evidence.volumes.get(volume.id)
     if measurement is not None:
         return measurement.free
-    use = view.used.get(volume.id)
+    use = view.volume_use.get(volume.id)
     return use.free if use else math.inf
 
 

@@ -12,9 +12,15 @@ module decides which test applies to each volume. The tests are in `volume_space
 
 from collections.abc import Iterator, Sequence
 
-from holdfast.core.conditions.codes import INFO, Code
-from holdfast.core.conditions.condition import SERVICE, About, Condition, Subject, condition
-from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.codes import INFO, ConditionCode
+from holdfast.core.conditions.condition import (
+    SERVICE,
+    Condition,
+    Subject,
+    SubjectType,
+    make_condition,
+)
+from holdfast.core.conditions.data_impact import make_instance_condition
 from holdfast.core.conditions.unmeasured_volumes import (
     silent_executor_condition,
     unmeasured_condition,
@@ -25,16 +31,16 @@ from holdfast.core.conditions.volume_faults import (
     stored_fault,
 )
 from holdfast.core.conditions.volume_space import VolumeSpace
-from holdfast.core.evidence.volumes import SIZE_USED, Measured
+from holdfast.core.evidence.volumes import SIZE_USED, VolumeMeasurement
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.volumes import AnyVolume, volumes_of
-from holdfast.core.launch.executor_release import unmeasured
+from holdfast.core.launch.executor_release import unmeasured_volume_warnings
 from holdfast.core.records.pods import Pod
-from holdfast.core.replicated.hanging import hangs_since
+from holdfast.core.replicated.hanging_writes import write_hangs_since
 from holdfast.core.view import View
 from holdfast_executor.contract.volume_use import NO_SPACE
 
-DESTROY_SECONDS = 24 * 3600.0
+DESTROY_OVERDUE_SECONDS = 24 * 3600.0
 """A volume that should be destroyed is reported if it still exists after this time. A machine that
 is in maintenance is back by then."""
 
@@ -45,18 +51,22 @@ def of_volumes(view: View) -> Iterator[Condition]:
     yield from _of_mounted_volumes(view)
     yield from _of_undestroyed_volumes(view)
     # Old executors do not measure volumes, so the `grow` rules of svc.yml have no effect there.
-    for text in unmeasured(view.service, view.pods):
-        since = view.evidence.listening or view.at
-        yield condition(Code.GROWTH_INACTIVE, SERVICE, since, text, "holdfast version")
+    for text in unmeasured_volume_warnings(view.service, view.pods):
+        since = view.evidence.listening_since or view.taken_at
+        yield make_condition(
+            ConditionCode.GROWTH_INACTIVE, SERVICE, since, text, "holdfast version"
+        )
 
 
 def _of_proposed_growth(view: View) -> Iterator[Condition]:
     """Yield a condition for each volume that should grow, and waits for an operator's approval."""
-    growth_by_volume = {(growth.pod, growth.path): growth for growth in view.growth}
+    growth_by_volume = {(growth.pod, growth.path): growth for growth in view.proposed_growth}
     for growth in growth_by_volume.values():
-        subject = Subject(About.VOLUME, growth.path, growth.pod)
+        subject = Subject(SubjectType.VOLUME, growth.path, growth.pod)
         command = f"holdfast {growth.command}"
-        yield affecting(view, Code.GROWTH_PROPOSED, subject, growth.since, str(growth), command)
+        yield make_instance_condition(
+            view, ConditionCode.GROWTH_PROPOSED, subject, growth.since, str(growth), command
+        )
 
 
 def _of_mounted_volumes(view: View) -> Iterator[Condition]:
@@ -64,7 +74,7 @@ def _of_mounted_volumes(view: View) -> Iterator[Condition]:
 
     This loop runs for every volume of the service, so cheap tests skip the healthy volumes.
     """
-    with_proposed_growth = {(growth.pod, growth.path) for growth in view.growth}
+    with_proposed_growth = {(growth.pod, growth.path) for growth in view.proposed_growth}
     missing_measurements: list[Condition] = []
     for name, pod in view.pods.items():
         for volume in volumes_of(view, pod):
@@ -80,32 +90,32 @@ def _of_mounted_volumes(view: View) -> Iterator[Condition]:
                 is_growth_proposed = (name, volume.path) in with_proposed_growth
                 yield from _of_fault_or_shortage(view, pod, volume, is_growth_proposed)
 
-            if hangs_since(view.evidence, pod, volume.id) is not None:
+            if write_hangs_since(view.evidence, pod, volume.id) is not None:
                 continue  # `replicated_volumes.py` reports the write that hangs.
             if volume.outlives_agent:  # The volume is replicated.
                 silent_executor = silent_executor_condition(view, pod, volume, measurement)
                 if silent_executor is not None:
                     yield silent_executor
                     continue
-            if measurement is not None and _is_fresh(measurement, view.at):
+            if measurement is not None and _is_fresh(measurement, view.taken_at):
                 continue
             if missing := unmeasured_condition(view, pod, volume, measurement):
                 missing_measurements.append(missing)
     yield from _with_waiting_volumes_merged(missing_measurements)
 
 
-def _may_have_problem(view: View, volume: AnyVolume, measurement: Measured | None) -> bool:
+def _may_have_problem(view: View, volume: AnyVolume, measurement: VolumeMeasurement | None) -> bool:
     """Return False if the volume certainly has no fault and enough space."""
-    if measurement is None or measurement.short or measurement.fault:
+    if measurement is None or measurement.shortages or measurement.fault:
         return True
     # The volume may have shrunk since it was measured, so compare its use with its present size.
-    use = view.used.get(volume.id)
+    use = view.volume_use.get(volume.id)
     return use is not None and use.used >= SIZE_USED.begins * volume.size_mb
 
 
-def _is_fresh(measurement: Measured, now: float) -> bool:
+def _is_fresh(measurement: VolumeMeasurement, now: float) -> bool:
     """Return whether both the probe of the file system and the count of the files are recent."""
-    if measurement.counted is None:
+    if measurement.counted_at is None:
         return False
     return now < min(measurement.probe_expires, measurement.count_expires)
 
@@ -116,15 +126,17 @@ def _of_fault_or_shortage(
     """Yield the measured fault of the volume, or else its lack of space and of inodes."""
     measurement = view.evidence.volumes.get(volume.id)
     if measurement is None:
-        use = view.used.get(volume.id)
+        use = view.volume_use.get(volume.id)
         if use is None:
             return
-        measurement = Measured(disk=use.disk, free=use.free)
+        measurement = VolumeMeasurement(disk=use.disk, free=use.free)
     fault = measurement.fault
     if fault is None or fault.kind == NO_SPACE:
         yield from VolumeSpace(view, pod, volume, measurement).find_conditions(is_growth_proposed)
     elif volume.outlives_agent:
-        yield from of_replicated_fault(view, pod, volume, fault, reported_at=measurement.heard)
+        yield from of_replicated_fault(
+            view, pod, volume, fault, reported_at=measurement.reported_at
+        )
     else:
         yield local_fault_condition(view, pod, volume, fault)
 
@@ -140,7 +152,7 @@ def _with_waiting_volumes_merged(missing_measurements: Sequence[Condition]) -> I
         return
     since = min(missing.since for missing in waiting)
     text = f"{len(waiting)} volumes wait to be measured" if len(waiting) > 1 else waiting[0].text
-    yield condition(Code.VOLUME_UNMEASURED, SERVICE, since, text, "", INFO)
+    yield make_condition(ConditionCode.VOLUME_UNMEASURED, SERVICE, since, text, "", INFO)
 
 
 def _of_undestroyed_volumes(view: View) -> Iterator[Condition]:
@@ -155,22 +167,25 @@ def _of_undestroyed_volumes(view: View) -> Iterator[Condition]:
         more = f" and {other_count} more" if other_count else ""
         text = (
             f"volume {oldest_id}{more} on {host} should have been destroyed"
-            f" {duration(view.at - since)} ago. Start the agent there. If the machine never comes"
+            f" {duration(view.taken_at - since)} ago. Start the agent there. If the machine"
+            " never comes"
             f" back, type `holdfast volumes forget {oldest_id}`"
         )
-        subject = Subject(About.AGENT, host)
-        yield condition(Code.VOLUME_NOT_DESTROYED, subject, since, text, "holdfast agents")
+        subject = Subject(SubjectType.AGENT, host)
+        yield make_condition(
+            ConditionCode.VOLUME_NOT_DESTROYED, subject, since, text, "holdfast agents"
+        )
 
 
 def _overdue_destructions(view: View) -> dict[str, dict[str, float]]:
     """Return when an operator asked for each overdue destruction, by host and then by volume id."""
-    destroy_requests = view.intents
+    destroy_requests = view.destroy_intents
     if not destroy_requests:
         return {}
     overdue: dict[str, dict[str, float]] = {}
     for retired in view.retired.values():  # the reservations that their instances have left
         for volume in retired.reservation.volumes:
             request = destroy_requests.get(volume.id)
-            if request is not None and view.at - request.at >= DESTROY_SECONDS:
+            if request is not None and view.taken_at - request.at >= DESTROY_OVERDUE_SECONDS:
                 overdue.setdefault(retired.reservation.hostname, {})[volume.id] = request.at
     return overdue

@@ -69,7 +69,7 @@ def end_maintenance(ledger: Ledger, hostname: str) -> str:
     return f"the maintenance of {hostname} has ended: {effect}"
 
 
-def closed(
+def maintenance_refusal(
     ledger: Ledger, hostname: str, planned: Unavailability | None = None, now: float = 0.0
 ) -> Refusal | None:
     """Return why no new instance may be placed on the host; None if the host is open.
@@ -86,7 +86,7 @@ def closed(
     return Refusal("maintenance", f"the agent has planned maintenance in {minutes:.0f} min")
 
 
-def deactivated(pod: Pod | None, deactivated_agent_ids: Container[str]) -> str:
+def why_agent_deactivated(pod: Pod | None, deactivated_agent_ids: Container[str]) -> str:
     """Return why the instance cannot start if Mesos has deactivated its agent; otherwise ""."""
     reservation = pod.reservation if pod else None
     if reservation is None or reservation.agent_id not in deactivated_agent_ids:
@@ -97,6 +97,6 @@ def deactivated(pod: Pod | None, deactivated_agent_ids: Container[str]) -> str:
     )
 
 
-def rest_reason(hostname: str) -> Cause:
+def maintenance_stop_cause(hostname: str) -> Cause:
     """Return the reason that is stored with the tasks that are stopped because of a cordon."""
     return Cause(CauseCode.MAINTENANCE, f"its agent {hostname} is in maintenance")

@@ -18,13 +18,13 @@ from sortedcontainers import SortedSet
 
 from holdfast.core.instances.activity import activities
 from holdfast.core.instances.activity_table import KEEPING_DOWN
-from holdfast.core.instances.availability import is_down, is_recent
+from holdfast.core.instances.availability import is_down, is_recently_restarted
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import PodSpec, ServiceSpec
 
-MOST_NAMED = 20
+MAX_NAMED = 20
 """A message names at most this many instances that are down for the same reason."""
 
 DownOfType = Callable[[str], Mapping[str, bool]]
@@ -38,9 +38,9 @@ class BudgetExceeded:
 
     pod_type: str
     """The pod type whose budget would be exceeded."""
-    most: int
+    max_unavailable: int
     """The `max-unavailable` of that type."""
-    taken: tuple[str, ...]
+    stopping: tuple[str, ...]
     """The serving instances that would stop."""
     down: tuple[str, ...]
     """The other instances that count as down. The next three fields are subsets of this field."""
@@ -52,12 +52,15 @@ class BudgetExceeded:
     """The instances whose executor has missed its regular report."""
 
     def __str__(self) -> str:
-        return f"{self.obstacle}, and {', '.join(self.taken)} would go down"
+        return f"{self.obstacle}, and {', '.join(self.stopping)} would go down"
 
     @property
     def obstacle(self) -> str:
         """The first part of the message: the limit, and the instances that count as down."""
-        rule = f"at most {self.most} of {self.pod_type} may be down at a time (max-unavailable)"
+        rule = (
+            f"at most {self.max_unavailable} of {self.pod_type} may be down at a time"
+            " (max-unavailable)"
+        )
         if not self.down:
             return rule
         running = {*self.recent, *self.unready, *self.overdue}
@@ -81,8 +84,8 @@ class BudgetExceeded:
 
 
 def _list_names(names: Sequence[str]) -> str:
-    more = f" and {len(names) - MOST_NAMED} more" if len(names) > MOST_NAMED else ""
-    return ", ".join(names[:MOST_NAMED]) + more
+    more = f" and {len(names) - MAX_NAMED} more" if len(names) > MAX_NAMED else ""
+    return ", ".join(names[:MAX_NAMED]) + more
 
 
 class DownInstances:
@@ -109,13 +112,13 @@ class DownInstances:
         self._down_on_purpose: set[str] = set()
         """The instances that maintenance, a pause, a backup or a move keeps down."""
 
-    def note(self, name: str, now: float) -> None:
+    def update(self, name: str, now: float) -> None:
         """Bring the entries of the instance up to date with its record."""
         self._pending.pop(name, None)
-        is_wanted = self._ledger.rank(name) is not None
+        is_wanted = self._ledger.position_if_wanted(name) is not None
         pod = self._ledger.pods.get(name) if is_wanted else None
         is_not_serving = pod is not None and is_down(self._ledger, pod)
-        counts_as_down = is_not_serving or (pod is not None and is_recent(pod))
+        counts_as_down = is_not_serving or (pod is not None and is_recently_restarted(pod))
         reservation = pod.reservation if pod is not None else None
         is_serviced = reservation is not None and reservation.agent_id in self.serviced
 
@@ -154,47 +157,47 @@ class DownInstances:
             self.since = self.since.set(name, now)
         self.names = self.names.set(name, not is_not_serving)
 
-    def fails(self, name: str) -> bool:
+    def is_not_serving(self, name: str) -> bool:
         """Return whether the instance is known not to serve, so that its stop costs nothing."""
         return self.names.get(name) is False
 
-    def going(self) -> list[str]:
+    def on_serviced_agents(self) -> list[str]:
         """Return the instances on the agents that are down for maintenance, or about to be."""
         names: list[str] = []
         for agent_id in sorted(self.serviced):
-            names += self._ledger.index.on_agent(agent_id)
+            names += self._ledger.index.instances_on_agent(agent_id)
         return names
 
     @property
-    def unnoted(self) -> int:
+    def pending_count(self) -> int:
         """The number of instances that have changed since their last `update`."""
         return len(self._pending)
 
-    def current(self, pod_type: str) -> dict[str, bool]:
+    def current_of_type(self, pod_type: str) -> dict[str, bool]:
         """Return the entries of `names` for one pod type, as they follow from the records now."""
         ledger = self._ledger
         serves_by_name = {}
         for name in {*self.names, *self._pending}:
             pod = ledger.pods.get(name)
-            if pod is None or pod.type != pod_type or ledger.rank(name) is None:
+            if pod is None or pod.type != pod_type or ledger.position_if_wanted(name) is None:
                 continue
             if is_down(ledger, pod):
                 serves_by_name[name] = False
-            elif is_recent(pod):
+            elif is_recently_restarted(pod):
                 serves_by_name[name] = True
         return serves_by_name
 
 
-def exceeds(limit: int, down: Collection[str], stopping: Iterable[str]) -> bool:
+def exceeds_limit(limit: int, down: Collection[str], stopping: Iterable[str]) -> bool:
     """Return whether `down` and `stopping` together have more than `limit` different names."""
     return len(down) + sum(name not in down for name in stopping) > limit
 
 
-def too_many(
+def find_budget_excess(
     service: ServiceSpec,
     down_of_type: DownOfType,
     stopping: Iterable[str],
-    besides: Iterable[str] = (),
+    also_down: Iterable[str] = (),
     unready: Collection[str] = (),
     overdue: Collection[str] = (),
 ) -> BudgetExceeded | None:
@@ -210,10 +213,10 @@ def too_many(
     The `overdue` instances have a silent executor, so it is unknown whether they serve. They count
     as down only if an instance that is known to serve is about to stop.
     """
-    also_down_by_type = wanted(service, besides)
-    unready_by_type = wanted(service, unready)
-    overdue_by_type = wanted(service, overdue)
-    for pod_type, names in wanted(service, stopping).items():
+    also_down_by_type = wanted_by_type(service, also_down)
+    unready_by_type = wanted_by_type(service, unready)
+    overdue_by_type = wanted_by_type(service, overdue)
+    for pod_type, names in wanted_by_type(service, stopping).items():
         excess = _excess_of_type(
             service.pod(pod_type),
             names,
@@ -249,7 +252,7 @@ def _excess_of_type(
         counted_overdue = overdue - unready - surely_down
 
     others_down = sorted({*surely_down, *counted_unready, *counted_overdue} - set(serving_to_stop))
-    if not exceeds(spec.max_unavailable, others_down, serving_to_stop):
+    if not exceeds_limit(spec.max_unavailable, others_down, serving_to_stop):
         return None
     return BudgetExceeded(
         spec.type,
@@ -262,7 +265,7 @@ def _excess_of_type(
     )
 
 
-def wanted(service: ServiceSpec, names: Iterable[str]) -> dict[str, list[str]]:
+def wanted_by_type(service: ServiceSpec, names: Iterable[str]) -> dict[str, list[str]]:
     """Return the instances out of `names` that svc.yml asks for, grouped by pod type.
 
     The types are in the order of svc.yml, and the instances are sorted by their index.

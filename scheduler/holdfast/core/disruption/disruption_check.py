@@ -25,9 +25,9 @@ from holdfast.core.effects import AskDisruption
 from holdfast.core.events import DisruptionAnswered
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.ownership import is_ours
-from holdfast.core.instances.requirement import Reason
+from holdfast.core.instances.requirement import WaitReason
 from holdfast.core.outbox import Outbox
-from holdfast.core.records.addresses import values, values_of_one
+from holdfast.core.records.addresses import address_variables, variables_of_instance
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
@@ -106,7 +106,7 @@ class Disruption:
 
 
 @dataclass(frozen=True, slots=True)
-class Refused:
+class RefusedStop:
     """A stop that is still wanted and that the check refuses, for display to operators."""
 
     action: DisruptionAction
@@ -175,7 +175,7 @@ class DisruptionChecks:
         self._changed: list[str] = []
         """The instances whose request was answered or cancelled since the last `take_due`."""
 
-    def refusal(
+    def request_approval(
         self,
         pod: Pod,
         action: DisruptionAction,
@@ -183,7 +183,7 @@ class DisruptionChecks:
         reason: Cause,
         now: float,
         in_turn: bool = True,
-    ) -> Reason | None:
+    ) -> WaitReason | None:
         """Return why these tasks must not stop now, and send a request to the check if one is due.
 
         Return None if the check has approved, or if there is no check or no task. The caller must
@@ -201,11 +201,11 @@ class DisruptionChecks:
         if state is not None:
             self._refresh(disruption, state, now)
             if state.is_open:
-                return Reason("its disruption check is running")
+                return WaitReason("its disruption check is running")
             if state.is_approved and now - state.asked_at <= VALID_SECONDS:
                 return None
             if not state.is_approved and now < state.retry_at:
-                return Reason(
+                return WaitReason(
                     f"its disruption check does not allow stopping it: {state.why_refused}; the"
                     " check is repeated",
                     state.retry_at,
@@ -219,20 +219,20 @@ class DisruptionChecks:
         other = self._open_request_of_type(disruption.pod_type, now)
         if in_turn and other is not None:
             self._queues.setdefault(disruption.pod_type, _TypeQueue()).waiting[pod.name] = None
-            return Reason(f"it waits for the disruption check of {other.pod}")
+            return WaitReason(f"it waits for the disruption check of {other.pod}")
         return self._send_request(check, disruption, now)
 
-    def refused(self, now: float) -> dict[str, Refused]:
+    def refused_stops(self, now: float) -> dict[str, RefusedStop]:
         """Return the stops that are still wanted and were last refused, by instance name."""
         refused_stops = {}
         for disruption, state in self._states.items():
             if state.refusal_count and now - state.last_wanted_at <= STILL_WANTED_SECONDS:
-                refused_stops[disruption.pod] = Refused(
+                refused_stops[disruption.pod] = RefusedStop(
                     disruption.action, disruption.reason, state.why_refused, state.first_refused_at
                 )
         return refused_stops
 
-    def done(self, name: str) -> None:
+    def on_stop(self, name: str) -> None:
         """Cancel the approvals and open requests of a pod type, because the instance `name` stops.
 
         The refusals for other instances stay, so that their retries keep their delay.
@@ -245,7 +245,7 @@ class DisruptionChecks:
                 self._drop(disruption)
                 self._changed.append(disruption.pod)
 
-    def forget(self, name: str, action: DisruptionAction, code: CauseCode) -> str:
+    def forget_answers(self, name: str, action: DisruptionAction, code: CauseCode) -> str:
         """Forget the answers on this kind of stop, so that the next such stop asks immediately.
 
         Return the reason of the last refusal; "" if there was none.
@@ -257,7 +257,7 @@ class DisruptionChecks:
                 self._drop(disruption)
         return why_refused
 
-    def answered(self, event: DisruptionAnswered, now: float) -> None:
+    def on_answer(self, event: DisruptionAnswered, now: float) -> None:
         """Record an answer of a check. The answer to a cancelled request is ignored."""
         disruption = self._open_requests.pop(event.id, None)
         if disruption is None:
@@ -275,7 +275,7 @@ class DisruptionChecks:
         state.refusal_count = 0
         state.why_refused = ""
 
-    def due(self, now: float) -> list[str]:
+    def take_due(self, now: float) -> list[str]:
         """Return the instances whose stop should be tried again. Each is returned only once.
 
         For these an answer has come, a request was cancelled, a timer is due, or their turn to ask
@@ -406,7 +406,7 @@ class DisruptionChecks:
 
     def _delay_pause_for_other_stop(
         self, check: DisruptionCheck, disruption: Disruption, now: float
-    ) -> Reason | None:
+    ) -> WaitReason | None:
         """Return a reason to wait while another instance of the type is stopping; otherwise None.
 
         The check would still see that instance running, and would count on it. Only a pause needs
@@ -419,23 +419,25 @@ class DisruptionChecks:
         state = self._states.setdefault(disruption, _RequestState(now, last_wanted_at=now))
         max_wait = COMMAND_PAUSE_WAIT_SECONDS if check.command else URL_PAUSE_WAIT_SECONDS
         if now - state.asked_at < max_wait:
-            return Reason(f"its disruption check waits until {name} has stopped")
+            return WaitReason(f"its disruption check waits until {name} has stopped")
         self._record_refusal(disruption, state, f"{name} is still stopping", now)
-        return Reason(f"its disruption check cannot run: {state.why_refused}", state.retry_at)
+        return WaitReason(f"its disruption check cannot run: {state.why_refused}", state.retry_at)
 
     def _other_stopping_instance(self, disruption: Disruption) -> str | None:
         ledger = self._ledger
         stopping = [pod for pod in ledger.pods.values() if pod.stopping and not self._serves(pod)]
         # The former tasks of a replaced instance are in the record of its retired reservation.
         for retired in ledger.retired.values():
-            if retired.former.has_live_tasks:
-                stopping.append(retired.former)
+            if retired.former_record.has_live_tasks:
+                stopping.append(retired.former_record)
         for pod in stopping:
             if pod.type == disruption.pod_type and pod.name != disruption.pod:
                 return pod.name
         return None
 
-    def _send_request(self, check: DisruptionCheck, disruption: Disruption, now: float) -> Reason:
+    def _send_request(
+        self, check: DisruptionCheck, disruption: Disruption, now: float
+    ) -> WaitReason:
         """Send the request, or record a refusal if its URL is incomplete. Return why to wait."""
         state = self._states.setdefault(disruption, _RequestState(now))
         state.asked_at = now
@@ -447,7 +449,9 @@ class DisruptionChecks:
         if unknown:
             why = f"{', '.join(unknown)} in its URL is not known yet"
             self._record_refusal(disruption, state, why, now)
-            return Reason(f"its disruption check cannot run: {state.why_refused}", state.retry_at)
+            return WaitReason(
+                f"its disruption check cannot run: {state.why_refused}", state.retry_at
+            )
 
         state.is_open = True
         request_id = self._new_id()
@@ -456,13 +460,15 @@ class DisruptionChecks:
         heapq.heappush(self._alarms, (just_after_timeout, disruption.pod))
         service_name = self._ledger.service.name
         self._outbox.send(_build_request(request_id, service_name, check, disruption, variables))
-        return Reason("its disruption check is running")
+        return WaitReason("its disruption check is running")
 
     def _address_variables(self, disruption: Disruption) -> dict[str, str]:
         """Return the variables with the addresses of all instances, and of the chosen peer."""
-        variables = values(self._definition_for(disruption), self._ledger.pods, self._domains)
+        variables = address_variables(
+            self._definition_for(disruption), self._ledger.pods, self._domains
+        )
         variables[POD_INSTANCE] = disruption.pod
-        variables |= values_of_one(variables, self._choose_peer(disruption), PEER)
+        variables |= variables_of_instance(variables, self._choose_peer(disruption), PEER)
         return variables
 
     def _choose_peer(self, disruption: Disruption) -> str:

@@ -19,40 +19,49 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
-from holdfast.core.disruption.cordon import deactivated
-from holdfast.core.disruption.disruption_budget import DownInstances, exceeds, too_many
+from holdfast.core.disruption.cordon import why_agent_deactivated
+from holdfast.core.disruption.disruption_budget import (
+    DownInstances,
+    exceeds_limit,
+    find_budget_excess,
+)
 from holdfast.core.disruption.disruption_check import DisruptionAction, DisruptionChecks
-from holdfast.core.disruption.doubts import Doubts
 from holdfast.core.disruption.leaders.rules import LeaderRules
 from holdfast.core.disruption.leaders.successors import Successors
 from holdfast.core.disruption.leaders.switchovers import Switchovers
 from holdfast.core.disruption.overdue import OverdueReports
 from holdfast.core.disruption.stop_rules import (
     ACTIVITY_BY_ACTION,
-    Action,
-    Denial,
-    Rule,
+    StopAction,
+    StopDenial,
     StopRequest,
+    StopRule,
 )
 from holdfast.core.disruption.unready import UnreadyInstances
-from holdfast.core.instances.activity import activities, obstacle
+from holdfast.core.disruption.unreliable import UnreliableInstances
+from holdfast.core.instances.activity import activities, why_blocked
 from holdfast.core.instances.activity_table import Activity
 from holdfast.core.instances.availability import fails_to_start
-from holdfast.core.instances.encryption import key_wait, locked_out
+from holdfast.core.instances.encryption import why_launch_waits_for_key, why_locked_out
 from holdfast.core.instances.outside_volumes import why_stop_erases
 from holdfast.core.instances.ownership import may_be_given_back
-from holdfast.core.instances.requirement import Reason
-from holdfast.core.instances.unchecked_images import types_that_ran, why_image_may_fail
-from holdfast.core.placement.guardrails import forbidden_anywhere
+from holdfast.core.instances.requirement import WaitReason
+from holdfast.core.instances.unchecked_images import types_with_proven_image, why_image_may_fail
+from holdfast.core.placement.guardrails import breach_on_every_agent
+from holdfast.core.records.external_writers import (
+    PossibleWriter,
+    blocked_start_message,
+    possible_writers,
+    unreachable_writers,
+)
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.writers import Writer, possible_writers, unreachable_writers, what_to_do
-from holdfast.core.replicated.guardrails import forbidden_volumes
-from holdfast.core.replicated.hanging import why_unstoppable
-from holdfast.core.replicated.supply import why_unusable
+from holdfast.core.replicated.guardrails import pod_volumes_breach
+from holdfast.core.replicated.hanging_writes import why_stop_would_hang
+from holdfast.core.replicated.supply import why_volumes_unusable
 from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.echo import NO_ECHO
-from holdfast.core.tasks.news import News
+from holdfast.core.tasks.freshness import StatusFreshness
 from holdfast.service.model import PodSpec
 
 
@@ -72,11 +81,11 @@ class Gate:
         self,
         ledger: Ledger,
         checks: DisruptionChecks,
-        why_no_room: Callable[[Pod, PodSpec, float], Reason | None],
+        why_no_room: Callable[[Pod, PodSpec, float], WaitReason | None],
         why_recovery_is_paused: Callable[[str], str | None],
         why_repository_unproven: Callable[[Pod, str, float], str | None],
         switchovers: Switchovers,
-        freshness: News,
+        freshness: StatusFreshness,
         overdue: OverdueReports,
         why_unsupported: Callable[[str], str | None],
     ) -> None:
@@ -89,162 +98,172 @@ class Gate:
         """Returns why the named backup task of an instance may not reach its repository."""
         self._why_unsupported = why_unsupported
         """Returns why an agent cannot run the current definition of the named pod type."""
-        self.checks = checks
+        self.disruption_checks = checks
         """Asks the `disruption-check` of svc.yml, and remembers its answers."""
-        self.news = freshness
+        self.freshness = freshness
         """Knows whether the scheduler has received all status updates of Mesos."""
         self.down = DownInstances(ledger)
         """The instances that count as down for `max-unavailable`."""
-        self.overdue = overdue
+        self.overdue_reports = overdue
         """Finds the instances whose executor has missed its regular report."""
         self._unready = UnreadyInstances(ledger)
         """Finds the instances that run, but no longer pass their readiness check."""
-        self._unreliable = Doubts(ledger, frozenset(), {})
+        self._unreliable = UnreliableInstances(ledger, frozenset(), {})
         """The last result of `unreliable_instances`."""
         self._obstacle_cache: dict[tuple[str, int], _CachedObstacle] = {}
         """By pod type, and by how many sets of unreliable instances count against the stop."""
         successors = Successors(ledger, self.down, self._unready_and_overdue)
         self.leaders = LeaderRules(ledger, switchovers, successors)
         """The rules on leaders, and the operator's command for a switchover."""
-        self.failing: dict[str, str] = {}
+        self.update_failures: dict[str, str] = {}
         """A description of each failure that the current update has caused, by instance name."""
-        self.reconciled = False
+        self.is_reconciled = False
         """Whether Mesos had reported all tasks when the plans last processed changed records."""
         self.shortage = Shortage()
         """The secrets, certificates and other inputs of a launch that are unavailable."""
-        self.deactivated: Mapping[str, float] = {}
+        self.deactivated_agents: Mapping[str, float] = {}
         """The agents that are deactivated in Mesos. The keys are agent ids."""
 
-    def denial(self, request: StopRequest, now: float) -> Denial | None:
+    def check_stop(self, request: StopRequest, now: float) -> StopDenial | None:
         """Return the first rule that forbids the stop; None if the instance may stop.
 
         This may send a request to the disruption check, or begin a switchover. After None, the
         caller must stop the instance immediately, and call `disruption_checks.on_stop`.
         """
         for rule in request.action.value.rules:
-            if rule in request.skip:
+            if rule in request.skipped_rules:
                 continue
             why = self._apply(rule, request, now)
             if why:
-                return Denial(rule, Reason(why) if isinstance(why, str) else why)
+                return StopDenial(rule, WaitReason(why) if isinstance(why, str) else why)
         return None
 
     # -- Queries for the plans and the API --------------------------------------------------------
 
-    def unready(self, now: float) -> frozenset[str]:
+    def unready_instances(self, now: float) -> frozenset[str]:
         """Return the instances that run, but no longer pass their readiness check."""
         return self._unready.instances(now)
 
-    def doubts(self, now: float) -> Doubts:
+    def unreliable_instances(self, now: float) -> UnreliableInstances:
         """Return the instances that run, but are unready or have missed their report.
 
         The result is the same object as long as these instances do not change.
         """
-        unready = self.unready(now)
-        overdue = self.overdue.instances(now)
-        if not self._unreliable.are_made_of(unready, overdue):
-            self._unreliable = Doubts(self._ledger, unready, overdue)
+        unready = self.unready_instances(now)
+        overdue = self.overdue_reports.instances(now)
+        if not self._unreliable.is_built_from(unready, overdue):
+            self._unreliable = UnreliableInstances(self._ledger, unready, overdue)
         return self._unreliable
 
-    def types_that_ran(self) -> frozenset[str]:
+    def types_with_proven_image(self) -> frozenset[str]:
         """Return the pod types that pass the rule IMAGE because they have run with their image."""
-        return types_that_ran(self._ledger, self._ledger.service)
+        return types_with_proven_image(self._ledger, self._ledger.service)
 
-    def is_full(self, pod_type: str, now: float) -> bool:
+    def is_budget_used_up(self, pod_type: str, now: float) -> bool:
         """Return whether the rule READY lets no healthy instance of the pod type stop."""
         limit = self._ledger.service.pod(pod_type).max_unavailable
-        unreliable = self.doubts(now)
+        unreliable = self.unreliable_instances(now)
         if pod_type not in unreliable.by_type:
             return False
-        return unreliable.fill(limit, pod_type, self.down.by_type.get(pod_type, ()))
+        return unreliable.is_limit_reached(limit, pod_type, self.down.by_type.get(pod_type, ()))
 
-    def in_line(self, pod_type: str) -> Reason:
+    def queue_reason(self, pod_type: str) -> WaitReason:
         """Return the reason of an instance that waits in the queue for `max-unavailable`."""
         return _queue_reason(pod_type, self._ledger.service.pod(pod_type).max_unavailable)
 
-    def other_failure(self, name: str) -> str | None:
+    def update_failure_of_other(self, name: str) -> str | None:
         """Return how the update has made an instance other than `name` fail; None if it has not."""
-        descriptions = (text for other, text in self.failing.items() if other != name)
+        descriptions = (text for other, text in self.update_failures.items() if other != name)
         return min(descriptions, default=None)
 
     def _unready_and_overdue(self, now: float) -> tuple[frozenset[str], frozenset[str]]:
-        unreliable = self.doubts(now)
+        unreliable = self.unreliable_instances(now)
         return unreliable.unready, unreliable.overdue
 
     # -- The rules. Each function returns why the stop is forbidden, or else None or "". -----------
 
-    def _apply(self, rule: Rule, request: StopRequest, now: float) -> Reason | str | None:
+    def _apply(self, rule: StopRule, request: StopRequest, now: float) -> WaitReason | str | None:
         ledger = self._ledger
         pod = request.pod
-        next_launch = request.then
+        next_launch = request.next_launch
         next_config_id = next_launch.config_id if next_launch else ledger.target_id
         # The cases are tried one by one. So the rules of an update, which may ask about thousands
         # of instances, come first.
         match rule:
-            case Rule.FILES:
+            case StopRule.FILES:
                 return why_stop_erases(ledger, pod, request.tasks)
-            case Rule.IMAGE:
+            case StopRule.IMAGE:
                 why = why_image_may_fail(ledger, pod, next_config_id)
-                return why if why and not self.down.fails(pod.name) else None
-            case Rule.LAST | Rule.ROLE | Rule.HAND_OVER:
+                return why if why and not self.down.is_not_serving(pod.name) else None
+            case StopRule.LAST | StopRule.ROLE | StopRule.HAND_OVER:
                 return self._apply_leader_rule(rule, request, now)
-            case Rule.SECRETS:
+            case StopRule.SECRETS:
                 return self._why_secrets_missing(request)
-            case Rule.STORAGE:
+            case StopRule.STORAGE:
                 return self._why_storage_unfit(request)
-            case Rule.ACTIVE:
-                return deactivated(pod, self.deactivated) if self._starts_again(pod) else None
-            case Rule.QUEUE:
+            case StopRule.ACTIVE:
+                return (
+                    why_agent_deactivated(pod, self.deactivated_agents)
+                    if self._starts_again(pod)
+                    else None
+                )
+            case StopRule.QUEUE:
                 return self._why_queued(request)
-            case Rule.READY:
-                unreliable = self.doubts(now)
+            case StopRule.READY:
+                unreliable = self.unreliable_instances(now)
                 if pod.type not in unreliable.by_type:
                     return None
                 return self._why_budget_exceeded(request, unreliable)
-            case Rule.RECONCILED:
-                if self.reconciled or self.down.fails(pod.name):
+            case StopRule.RECONCILED:
+                if self.is_reconciled or self.down.is_not_serving(pod.name):
                     return None
                 return "Mesos has not reported the state of the other instances yet"
-            case Rule.WRITERS:
+            case StopRule.WRITERS:
                 writers = possible_writers(ledger, pod.name, next_config_id)
-                return blocked_by(ledger, pod.name, writers)
-            case Rule.UPDATE:
-                failure = None if self.down.fails(pod.name) else self.other_failure(pod.name)
+                return reason_to_wait_for_writers(ledger, pod.name, writers)
+            case StopRule.UPDATE:
+                failure = (
+                    None
+                    if self.down.is_not_serving(pod.name)
+                    else self.update_failure_of_other(pod.name)
+                )
                 return f"the update is paused: {failure}" if failure else None
-            case Rule.ROOM:
-                if next_launch and request.action is Action.RESIZE:
+            case StopRule.ROOM:
+                if next_launch and request.action is StopAction.RESIZE:
                     return self._why_no_room(pod, next_launch.spec, now)
                 # This spec lacks a pending resize. A resize without room must block nothing else.
                 return self._why_no_room(pod, ledger.configs[next_config_id].pod(pod.type), now)
-            case Rule.ACTIVITY:
+            case StopRule.ACTIVITY:
                 return self._why_activity_blocks(request, fails_to_start(ledger, pod, now))
-            case Rule.CHECK:
+            case StopRule.CHECK:
                 action = request.action.value
-                return self.checks.refusal(
+                return self.disruption_checks.request_approval(
                     pod, action.kind, request.tasks, request.reason, now, in_turn=not action.urgent
                 )
-            case Rule.ECHO:
-                return None if self.news.is_confirmed(now) else NO_ECHO
-            case Rule.BUDGET:
+            case StopRule.ECHO:
+                return None if self.freshness.is_confirmed_by_echo(now) else NO_ECHO
+            case StopRule.BUDGET:
                 return self._why_drill_blocks(request) or self._why_budget_exceeded(request)
-            case Rule.RECOVERY:
+            case StopRule.RECOVERY:
                 return self._why_recovery_is_paused(pod.name) if self._starts_again(pod) else None
-            case Rule.STOPPABLE:
+            case StopRule.STOPPABLE:
                 if not pod.has_live_tasks:
                     return None
-                return why_unstoppable(ledger.replicas, ledger.observed.evidence, pod)
-            case Rule.SUPPORTED:
-                return None if self.down.fails(pod.name) else self._why_unsupported(pod.type)
-            case Rule.WAY_BACK:
+                return why_stop_would_hang(ledger.replicas, ledger.observed.evidence, pod)
+            case StopRule.SUPPORTED:
+                return (
+                    None if self.down.is_not_serving(pod.name) else self._why_unsupported(pod.type)
+                )
+            case StopRule.WAY_BACK:
                 return "its adoption is not finished" if may_be_given_back(pod) else None
-            case Rule.UNLOCKED:
-                return locked_out(ledger.keys, pod)
-            case Rule.REACHABLE:
+            case StopRule.UNLOCKED:
+                return why_locked_out(ledger.keys, pod)
+            case StopRule.REACHABLE:
                 writers = unreachable_writers(ledger, pod.name)
-                return what_to_do(ledger, pod.name, writers) if writers else None
-            case Rule.GUARDRAILS:
+                return blocked_start_message(ledger, pod.name, writers) if writers else None
+            case StopRule.GUARDRAILS:
                 return self._why_policy_forbids(request)
-            case Rule.REPOSITORY:
+            case StopRule.REPOSITORY:
                 if next_launch is None:
                     return None
                 return self._why_repository_unproven(pod, next_launch.tasks[0], now)
@@ -254,50 +273,52 @@ class Gate:
 
         That is so if svc.yml still asks for the instance, and one of its tasks may still run.
         """
-        is_wanted = self._ledger.rank(pod.name) is not None
+        is_wanted = self._ledger.position_if_wanted(pod.name) is not None
         return is_wanted and not all(task.dead for task in pod.servers)
 
     def _why_secrets_missing(self, request: StopRequest) -> str | None:
         """Return which secret, certificate or encryption key the next launch would lack."""
         ledger = self._ledger
         pod = request.pod
-        next_launch = request.then
+        next_launch = request.next_launch
         if next_launch:
-            why = self.shortage.of(next_launch.spec, next_launch.tasks)
-            return why or key_wait(ledger, pod, next_launch.spec)
+            why = self.shortage.why_tasks_wait(next_launch.spec, next_launch.tasks)
+            return why or why_launch_waits_for_key(ledger, pod, next_launch.spec)
         if not self._starts_again(pod):
             return None
         if request.action.value.kind is DisruptionAction.REPLACE:
             # A replacement launches all tasks of the current svc.yml, with new volumes.
             spec = ledger.service.pod(pod.type)
-            why = self.shortage.of(spec, (task.name for task in spec.tasks))
-            return why or key_wait(ledger, None, spec)
+            why = self.shortage.why_tasks_wait(spec, (task.name for task in spec.tasks))
+            return why or why_launch_waits_for_key(ledger, None, spec)
         # A restart launches the same tasks again, as they were defined at their launch.
         spec = ledger.spec_of(pod) if pod.tasks else ledger.service.pod(pod.type)
-        why = self.shortage.of(spec, (task.name for task in pod.tasks))
-        return why or key_wait(ledger, pod, spec)
+        why = self.shortage.why_tasks_wait(spec, (task.name for task in pod.tasks))
+        return why or why_launch_waits_for_key(ledger, pod, spec)
 
     def _why_storage_unfit(self, request: StopRequest) -> str | None:
         """Return why the replicated volumes could not be attached again, or accept no writes."""
         ledger = self._ledger
         pod = request.pod
-        if request.action is Action.FAILOVER:  # the instance is down, so only attaching matters
-            return why_unusable(ledger.replicas, pod)
+        if request.action is StopAction.FAILOVER:  # the instance is down, so only attaching matters
+            return why_volumes_unusable(ledger.replicas, pod)
         if not self._starts_again(pod):
             return None
         replicas = ledger.replicas
-        why = why_unusable(replicas, pod)
-        return why or why_unstoppable(replicas, ledger.observed.evidence, pod)
+        why = why_volumes_unusable(replicas, pod)
+        return why or why_stop_would_hang(replicas, ledger.observed.evidence, pod)
 
     def _why_policy_forbids(self, request: StopRequest) -> str | None:
         """Return why the operator's policy denies the instance another agent, or new volumes."""
         ledger = self._ledger
-        if ledger.rank(request.pod.name) is None:  # svc.yml no longer asks for the instance
+        if (
+            ledger.position_if_wanted(request.pod.name) is None
+        ):  # svc.yml no longer asks for the instance
             return None
         spec = ledger.service.pod(request.pod.type)
-        if request.action is Action.FAILOVER:
-            return str(forbidden_anywhere(ledger.guardrails, spec) or "")
-        return str(forbidden_volumes(ledger, spec) or "")
+        if request.action is StopAction.FAILOVER:
+            return str(breach_on_every_agent(ledger.guardrails, spec) or "")
+        return str(pod_volumes_breach(ledger, spec) or "")
 
     # -- Other operations and leaders -------------------------------------------------------------
 
@@ -308,17 +329,23 @@ class Gate:
         if not self._must_serve_during_drill(pod):
             ignored.append(Activity.DRILL)
         # A switchover is disturbed only if a serving instance loses tasks.
-        if not request.tasks or not self.leaders.known.roles or self.down.fails(pod.name):
+        if (
+            not request.tasks
+            or not self.leaders.current_roles.by_endpoint
+            or self.down.is_not_serving(pod.name)
+        ):
             ignored.append(Activity.SWITCHOVER)
         asker = request.activity or ACTIVITY_BY_ACTION[request.action]
-        return obstacle(self._ledger, asker, pod.name, but=ignored, stalled=instance_fails)
+        return why_blocked(
+            self._ledger, asker, pod.name, ignored=ignored, instance_fails=instance_fails
+        )
 
     def _must_serve_during_drill(self, pod: Pod) -> bool:
         """Return whether the instance serves, and must stay because a drill disturbs another."""
         if not self._ledger.announced:  # the usual case: no drill has announced itself
             return False
         has_drill = bool(activities(self._ledger, pod.name, [Activity.DRILL]))
-        return has_drill and not self.down.fails(pod.name)
+        return has_drill and not self.down.is_not_serving(pod.name)
 
     def _why_drill_blocks(self, request: StopRequest) -> str:
         """During a drill, return the blocking operation, which explains more than the budget."""
@@ -327,43 +354,49 @@ class Gate:
         return self._why_activity_blocks(request)
 
     def _apply_leader_rule(
-        self, rule: Rule, request: StopRequest, now: float
-    ) -> Reason | str | None:
+        self, rule: StopRule, request: StopRequest, now: float
+    ) -> WaitReason | str | None:
         leaders = self.leaders
         pod = request.pod
-        if not leaders.known.roles or self.down.fails(pod.name):
+        if not leaders.current_roles.by_endpoint or self.down.is_not_serving(pod.name):
             return None
-        if rule is Rule.LAST:
+        if rule is StopRule.LAST:
             # An unready leader must not wait for its followers, because it counts as down and so
             # keeps them from stopping.
-            if pod.name in self.unready(now):
+            if pod.name in self.unready_instances(now):
                 return None
-            return leaders.last(pod, request.ahead)
-        if rule is Rule.ROLE:
-            return leaders.role(pod, request.tasks, now)
-        why = leaders.hand_over(pod, request.tasks, request.reason, request.together, now)
+            return leaders.why_leader_stops_last(pod, request.due_to_stop)
+        if rule is StopRule.ROLE:
+            return leaders.wait_for_known_leader(pod, request.tasks, now)
+        why = leaders.hand_over_before_stop(
+            pod, request.tasks, request.reason, request.stopping_together, now
+        )
         if activities(self._ledger, pod.name, [Activity.SWITCHOVER]):
             # The disruption check has approved the stop of a leader. After the switchover, the
             # situation is different, so the check must be asked again.
-            self.checks.done(pod.name)
+            self.disruption_checks.on_stop(pod.name)
         return why
 
     # -- max-unavailable --------------------------------------------------------------------------
 
-    def _why_queued(self, request: StopRequest) -> Reason | str | None:
+    def _why_queued(self, request: StopRequest) -> WaitReason | str | None:
         """Apply `max-unavailable` by the cached count of the instances that are down."""
         pod = request.pod
-        if self.down.fails(pod.name):
+        if self.down.is_not_serving(pod.name):
             return None
         if why := self._why_drill_blocks(request):
             return why
-        spec = request.then.spec if request.then else self._ledger.service.pod(pod.type)
+        spec = (
+            request.next_launch.spec if request.next_launch else self._ledger.service.pod(pod.type)
+        )
         limit = spec.max_unavailable
-        if exceeds(limit, self.down.by_type.get(pod.type, ()), (pod.name,)):
+        if exceeds_limit(limit, self.down.by_type.get(pod.type, ()), (pod.name,)):
             return _queue_reason(pod.type, limit)
         return None
 
-    def _why_budget_exceeded(self, request: StopRequest, unreliable: Doubts | None = None) -> str:
+    def _why_budget_exceeded(
+        self, request: StopRequest, unreliable: UnreliableInstances | None = None
+    ) -> str:
         """Apply `max-unavailable` by the current records, and perhaps count `unreliable` as down.
 
         An update asks this for thousands of instances. So for the stop of a single instance, there
@@ -372,38 +405,42 @@ class Gate:
         ledger = self._ledger
         down = self.down
         pod = request.pod
-        also_down = down.going() if request.besides is None else request.besides
-        stopping = request.together or (pod.name,)
-        is_single_and_wanted = not request.together and ledger.rank(pod.name) is not None
+        also_down = down.on_serviced_agents() if request.also_down is None else request.also_down
+        stopping = request.stopping_together or (pod.name,)
+        is_single_and_wanted = (
+            not request.stopping_together and ledger.position_if_wanted(pod.name) is not None
+        )
 
         # The names of the unready instances and then of the overdue ones, as far as they count.
         unreliable_sets: tuple[frozenset[str], ...] = ()
         if unreliable and is_single_and_wanted:
-            unreliable_sets = unreliable.against(pod.name)
+            unreliable_sets = unreliable.sets_counting_against(pod.name)
         elif unreliable:
             unreliable_sets = (unreliable.unready, unreliable.overdue)
 
         if is_single_and_wanted:
             counted_sets = (down.names, also_down, *unreliable_sets)
             # Each changed record that `down` has not processed may be one more instance down.
-            most_that_may_be_down = sum(map(len, counted_sets)) + down.unnoted
+            most_that_may_be_down = sum(map(len, counted_sets)) + down.pending_count
             if most_that_may_be_down < ledger.service.pod(pod.type).max_unavailable:
                 return ""
-            is_cache_current = not down.unnoted
-            if is_cache_current and down.fails(pod.name):
+            is_cache_current = not down.pending_count
+            if is_cache_current and down.is_not_serving(pod.name):
                 return ""
             if is_cache_current and not any(pod.name in names for names in counted_sets):
                 text = self._shared_obstacle(pod, also_down, unreliable, unreliable_sets)
                 return f"{text}, and {pod.name} would go down" if text else ""
 
-        excess = too_many(ledger.service, down.current, stopping, also_down, *unreliable_sets)
+        excess = find_budget_excess(
+            ledger.service, down.current_of_type, stopping, also_down, *unreliable_sets
+        )
         return str(excess) if excess else ""
 
     def _shared_obstacle(
         self,
         pod: Pod,
         also_down: Collection[str],
-        unreliable: Doubts | None,
+        unreliable: UnreliableInstances | None,
         unreliable_sets: tuple[frozenset[str], ...],
     ) -> str:
         """Return the cached reason that holds for each healthy instance of the type; "" if none."""
@@ -411,8 +448,12 @@ class Gate:
         inputs = (self.down.names, unreliable, tuple(also_down))
         cached = self._obstacle_cache.get(key)
         if cached is None or cached.inputs != inputs:
-            excess = too_many(
-                self._ledger.service, self.down.current, (pod.name,), also_down, *unreliable_sets
+            excess = find_budget_excess(
+                self._ledger.service,
+                self.down.current_of_type,
+                (pod.name,),
+                also_down,
+                *unreliable_sets,
             )
             cached = _CachedObstacle(inputs, excess.obstacle if excess else "")
             self._obstacle_cache[key] = cached
@@ -420,12 +461,14 @@ class Gate:
 
 
 @lru_cache(maxsize=256)
-def _queue_reason(pod_type: str, limit: int) -> Reason:
+def _queue_reason(pod_type: str, limit: int) -> WaitReason:
     """Return the reason of an instance in the queue. In an update, thousands share one object."""
-    return Reason("", most=limit, pod_type=pod_type)
+    return WaitReason("", max_unavailable=limit, pod_type=pod_type)
 
 
-def blocked_by(ledger: Ledger, name: str, writers: Sequence[Writer]) -> Reason | None:
+def reason_to_wait_for_writers(
+    ledger: Ledger, name: str, writers: Sequence[PossibleWriter]
+) -> WaitReason | None:
     """Return why the instance must wait for tasks that may still write to its external volumes.
 
     Return None if all `writers` are current tasks of the instance itself. An offer of the
@@ -434,4 +477,4 @@ def blocked_by(ledger: Ledger, name: str, writers: Sequence[Writer]) -> Reason |
     if all(writer.is_current(name) for writer in writers):
         return None
     since = min((writer.since for writer in writers if writer.unreachable), default=None)
-    return Reason(what_to_do(ledger, name, writers), since=since)
+    return WaitReason(blocked_start_message(ledger, name, writers), since=since)

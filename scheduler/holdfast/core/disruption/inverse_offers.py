@@ -16,12 +16,12 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.disruption.stop_rules import OF_LEADERS, Action, Rule, StopRequest
+from holdfast.core.disruption.stop_rules import LEADER_RULES, StopAction, StopRequest, StopRule
 from holdfast.core.effects import AcceptInverse, Call, DeclineInverse
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.maintenance import Answered, Window
+from holdfast.core.records.maintenance import InverseOfferAnswer, MaintenanceWindow
 from holdfast.mesos.messages import InverseOffer, Offer
 
 ACCEPTED_SECONDS = 60.0
@@ -56,30 +56,30 @@ class InverseOffers:
         """The last answered inverse offer by agent id, kept in case the call fails."""
         self._listed_until: dict[str, float] = {}
         """By agent id, until when the agent is assumed to be in Mesos' schedule."""
-        self.answers: dict[str, Answered] = {}
+        self.answers: dict[str, InverseOfferAnswer] = {}
         """The last answer by agent id, for display to operators."""
 
     # -- Events -----------------------------------------------------------------------------------
 
-    def asked(self, offers: tuple[InverseOffer, ...], now: float) -> None:
+    def on_inverse_offers(self, offers: tuple[InverseOffer, ...], now: float) -> None:
         """Queue new inverse offers. Each replaces an unanswered offer for the same agent."""
         for offer in offers:
             self._unanswered[offer.agent_id] = offer
             self._listed_until[offer.agent_id] = now + WITHDRAWN_SECONDS
 
-    def rescinded(self, offer_id: str) -> None:
+    def on_rescinded(self, offer_id: str) -> None:
         """Drop an inverse offer that the master has rescinded."""
         self._unanswered = {
             agent_id: offer for agent_id, offer in self._unanswered.items() if offer.id != offer_id
         }
 
-    def disconnected(self) -> None:
+    def on_disconnected(self) -> None:
         """Drop all inverse offers, because they end with the subscription."""
         self._unanswered.clear()
         self._last_answered.clear()
         self._listed_until.clear()  # the master cannot ask now, so its silence proves nothing
 
-    def failed(self, call: Call) -> None:
+    def on_call_failed(self, call: Call) -> None:
         """Queue an inverse offer again if its answer may be lost, and no newer offer has come."""
         if not isinstance(call, AcceptInverse | DeclineInverse):
             return
@@ -87,7 +87,7 @@ class InverseOffers:
             if offer.id in call.offer_ids:
                 self._unanswered.setdefault(offer.agent_id, offer)
 
-    def seen(self, offers: tuple[Offer, ...], now: float) -> None:
+    def on_offers(self, offers: tuple[Offer, ...], now: float) -> None:
         """End the window of each agent whose ordinary offer shows no planned unavailability."""
         if not self.answers and not self._ledger.windows:
             return
@@ -99,7 +99,7 @@ class InverseOffers:
 
     # -- Windows ----------------------------------------------------------------------------------
 
-    def going(self, now: float) -> frozenset[str]:
+    def update_serviced_agents(self, now: float) -> frozenset[str]:
         """Return the ids of the agents that are down in an accepted window, or about to be.
 
         This first ends the windows of the agents that are off Mesos' schedule.
@@ -109,25 +109,25 @@ class InverseOffers:
             self._listed_until.setdefault(agent_id, now + WITHDRAWN_SECONDS)
             window = self._ledger.windows.get(agent_id)
             # During its window an agent may be down, and then causes no inverse offers.
-            is_in_window = window is not None and window.start <= now and not window.over(now)
+            is_in_window = window is not None and window.start <= now and not window.is_over(now)
             if not self._is_listed(agent_id, now) and not is_in_window:
                 self._end_window(agent_id, now)
         return frozenset(
             window.agent_id
             for window in self._windows_that_count(now)
-            if window.while_listed(now).going(now)
+            if window.extended_if_over(now).is_active_or_imminent(now)
         )
 
     def _is_listed(self, agent_id: str, now: float) -> bool:
         """Return whether the agent is assumed to be in Mesos' schedule."""
         return now < self._listed_until.get(agent_id, 0.0)
 
-    def _windows_that_count(self, now: float) -> list[Window]:
+    def _windows_that_count(self, now: float) -> list[MaintenanceWindow]:
         """Return the accepted windows because of which an agent may be down, now or later."""
         return [
             window
             for window in self._ledger.windows.values()
-            if not window.over(now) or self._is_listed(window.agent_id, now)
+            if not window.is_over(now) or self._is_listed(window.agent_id, now)
         ]
 
     def _end_window(self, agent_id: str, now: float) -> None:
@@ -139,16 +139,16 @@ class InverseOffers:
         window = self._ledger.windows.get(agent_id)
         if window is None:
             return
-        if window.going(now):
+        if window.is_active_or_imminent(now):
             window = replace(window, end=now)
             self._ledger.put_window(window)
-        names = self._ledger.index.on_agent(agent_id)
-        if not window.over(now) or all(self._ledger.pods[name].has_live_tasks for name in names):
+        names = self._ledger.index.instances_on_agent(agent_id)
+        if not window.is_over(now) or all(self._ledger.pods[name].has_live_tasks for name in names):
             self._ledger.drop_window(agent_id)
 
     # -- Answers ----------------------------------------------------------------------------------
 
-    def answer(self, silent_agent_ids: frozenset[str], now: float) -> None:
+    def answer_queued(self, silent_agent_ids: frozenset[str], now: float) -> None:
         """Answer the queued inverse offers, the earliest window first.
 
         An offer stays queued while its decision must wait, for example for a disruption check.
@@ -162,7 +162,9 @@ class InverseOffers:
         )
         undecided: dict[str, InverseOffer] = {}
         for offer in offers:
-            window = Window(offer.agent_id, offer.unavailability.start, offer.unavailability.end)
+            window = MaintenanceWindow(
+                offer.agent_id, offer.unavailability.start, offer.unavailability.end
+            )
             refusal = self._decide(window, silent_agent_ids, now)
             if refusal is None:
                 undecided[offer.agent_id] = offer
@@ -172,7 +174,9 @@ class InverseOffers:
             self._last_answered[offer.agent_id] = offer
         self._unanswered = undecided
 
-    def _decide(self, window: Window, silent_agent_ids: frozenset[str], now: float) -> str | None:
+    def _decide(
+        self, window: MaintenanceWindow, silent_agent_ids: frozenset[str], now: float
+    ) -> str | None:
         """Return why the agent must stay up; "" if it may go down; None if the answer must wait.
 
         The answer waits for the service's disruption checks, and for the master's confirmation that
@@ -186,32 +190,32 @@ class InverseOffers:
         other_agent_ids = silent_agent_ids.union(other.agent_id for other in overlapping)
         also_down: list[str] = []
         for other_id in sorted(other_agent_ids - {agent_id}):
-            also_down += ledger.index.on_agent(other_id)
+            also_down += ledger.index.instances_on_agent(other_id)
 
-        is_imminent = window.while_listed(now).going(now)
-        skipped_rules = () if is_imminent else OF_LEADERS
+        is_imminent = window.extended_if_over(now).is_active_or_imminent(now)
+        skipped_rules = () if is_imminent else LEADER_RULES
         text = f"its agent {self._hostname(agent_id)} has planned maintenance"
         cause = Cause(CauseCode.MAINTENANCE, text)
-        names = ledger.index.on_agent(agent_id)
+        names = ledger.index.instances_on_agent(agent_id)
         check_reasons = {}
         for name in names:
             pod = ledger.pods[name]
             live_tasks = [task.name for task in pod.tasks if task.live]
             request = StopRequest(
-                Action.INVERSE_OFFER,
+                StopAction.INVERSE_OFFER,
                 pod,
                 live_tasks,
                 cause,
                 skipped_rules,
-                together=names,
-                besides=also_down,
+                stopping_together=names,
+                also_down=also_down,
             )
-            denial = self._gate.denial(request, now)
+            denial = self._gate.check_stop(request, now)
             if denial is None:
                 continue
-            if denial.rule in OF_LEADERS:
+            if denial.rule in LEADER_RULES:
                 return None
-            if denial.rule not in (Rule.CHECK, Rule.ECHO):
+            if denial.rule not in (StopRule.CHECK, StopRule.ECHO):
                 return f"{denial.reason.text}{self._advice_on_ended_windows(overlapping, now)}"
             check_reasons[name] = denial.reason
 
@@ -220,19 +224,21 @@ class InverseOffers:
                 return f"{name}: {reason.text}"
         return None if check_reasons else ""
 
-    def _overlapping_windows(self, window: Window, now: float) -> list[Window]:
+    def _overlapping_windows(
+        self, window: MaintenanceWindow, now: float
+    ) -> list[MaintenanceWindow]:
         """Return the accepted windows of other agents that overlap `window`.
 
         A window that is over, but is still in Mesos' schedule, counts as having no end.
         """
-        extended = window.while_listed(now)
+        extended = window.extended_if_over(now)
         return [
             other
             for other in self._windows_that_count(now)
-            if other.agent_id != window.agent_id and other.while_listed(now).overlaps(extended)
+            if other.agent_id != window.agent_id and other.extended_if_over(now).overlaps(extended)
         ]
 
-    def _store_decision(self, window: Window, refusal: str, now: float) -> None:
+    def _store_decision(self, window: MaintenanceWindow, refusal: str, now: float) -> None:
         """Store an accepted window, or withdraw the earlier acceptance after a refusal."""
         stored = self._ledger.windows.get(window.agent_id)
         if not refusal:
@@ -242,32 +248,36 @@ class InverseOffers:
             # A window that has begun is not withdrawn, because the agent may be down by now.
             self._ledger.drop_window(window.agent_id)
 
-    def _send_answer(self, offer: InverseOffer, window: Window, refusal: str, now: float) -> None:
+    def _send_answer(
+        self, offer: InverseOffer, window: MaintenanceWindow, refusal: str, now: float
+    ) -> None:
         """Accept or decline the inverse offer, and log the answer if it has changed."""
-        names = self._ledger.index.on_agent(offer.agent_id)
-        answer = Answered(window, self._hostname(offer.agent_id), refusal)
+        names = self._ledger.index.instances_on_agent(offer.agent_id)
+        answer = InverseOfferAnswer(window, self._hostname(offer.agent_id), refusal)
         previous = self.answers.get(offer.agent_id)
         self.answers[offer.agent_id] = answer
         if refusal:
             self._outbox.send(DeclineInverse((offer.id,), DECLINED_SECONDS))
         else:
             for name in names:
-                self._gate.checks.done(name)  # the approval of its disruption check is used up
+                self._gate.disruption_checks.on_stop(
+                    name
+                )  # the approval of its disruption check is used up
             self._outbox.send(AcceptInverse((offer.id,), ACCEPTED_SECONDS))
         if previous is None or (previous.window, previous.refusal) != (window, refusal):
             self._outbox.log(_describe_answer(answer, names, now))
 
     def _hostname(self, agent_id: str) -> str:
         """Return the host name of the agent; its id if the service has no instance there."""
-        for name in self._ledger.index.on_agent(agent_id):
+        for name in self._ledger.index.instances_on_agent(agent_id):
             reservation = self._ledger.pods[name].reservation
             if reservation is not None:
                 return reservation.hostname
         return agent_id
 
-    def _advice_on_ended_windows(self, windows: Iterable[Window], now: float) -> str:
+    def _advice_on_ended_windows(self, windows: Iterable[MaintenanceWindow], now: float) -> str:
         """Return sentences to append on the windows that are over but still count; "" if none."""
-        hostnames = [self._hostname(window.agent_id) for window in windows if window.over(now)]
+        hostnames = [self._hostname(window.agent_id) for window in windows if window.is_over(now)]
         if not hostnames:
             return ""
         return (
@@ -276,12 +286,14 @@ class InverseOffers:
         )
 
 
-def _describe_answer(answer: Answered, instance_names: tuple[str, ...], now: float) -> str:
+def _describe_answer(
+    answer: InverseOfferAnswer, instance_names: tuple[str, ...], now: float
+) -> str:
     """Return the log line for an answer."""
     window = answer.window
     minutes = max(0.0, window.start - now) / 60
     when = f"in {minutes:.0f} min" if minutes >= 1 else "now"
-    if window.over(now):
+    if window.is_over(now):
         when += ", though its window is over, as Mesos' schedule still lists it"
     elif window.end is not None:
         seconds = window.end - window.start

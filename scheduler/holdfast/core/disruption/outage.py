@@ -12,13 +12,13 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from holdfast.core.disruption.disruption_budget import wanted
+from holdfast.core.disruption.disruption_budget import wanted_by_type
 from holdfast.core.records.pods import Pod
 from holdfast.core.roles.status import RoleStatus
 from holdfast.service.model import PodSpec, ServiceSpec
 
 
-class Loss(StrEnum):
+class LossKind(StrEnum):
     """The kinds of loss."""
 
     LAST_INSTANCE = "last-instance"
@@ -35,7 +35,7 @@ class Loss(StrEnum):
 class Outage:
     """One predicted loss."""
 
-    code: Loss
+    code: LossKind
     """The kind of the loss."""
     service_down: bool
     """Whether clients are not served until an instance is back."""
@@ -43,21 +43,23 @@ class Outage:
     """The description for operators."""
 
 
-def loss_with(spec: PodSpec, serving_count: int) -> Loss | None:
+def worst_loss(spec: PodSpec, serving_count: int) -> LossKind | None:
     """Return the worst loss of a pod type of which only that many instances serve; None if none."""
     if serving_count == 0:
-        return Loss.LAST_INSTANCE
+        return LossKind.LAST_INSTANCE
     min_copies = spec.min_serving_copies or 0
     majority = _majority_of(spec.count)
     needs_majority = bool(spec.lost_majority) or min_copies >= majority
     if needs_majority and serving_count < majority:
-        return Loss.MAJORITY
+        return LossKind.MAJORITY
     if serving_count < min_copies:
-        return Loss.COPIES
+        return LossKind.COPIES
     return None
 
 
-def members(spec: PodSpec, deployed: ServiceSpec | None, pods: Mapping[str, Pod]) -> PodSpec:
+def with_present_members(
+    spec: PodSpec, deployed: ServiceSpec | None, pods: Mapping[str, Pod]
+) -> PodSpec:
     """Return the pod type without the instances that an update has yet to add.
 
     No quorum counts those instances. While a type grows from 3 to 5 instances, 2 are still a
@@ -79,7 +81,7 @@ def members(spec: PodSpec, deployed: ServiceSpec | None, pods: Mapping[str, Pod]
     return replace(spec, count=member_count, min_serving_copies=min_copies)
 
 
-class Serving:
+class ServingInstances:
     """The instances of a service that serve at one moment, as the basis for predictions."""
 
     def __init__(
@@ -101,56 +103,56 @@ class Serving:
         """The state of each endpoint that points at a leader, by the endpoint's name."""
         self._serving = {name for name, pod in pods.items() if pod.tasks and down.get(name, True)}
         """The names of the instances that serve."""
-        reliable = wanted(service, self._serving.difference(unreliable))
+        reliable = wanted_by_type(service, self._serving.difference(unreliable))
         self._reliable = {pod_type: frozenset(names) for pod_type, names in reliable.items()}
         """The names of the instances that can be expected to keep serving, by pod type."""
 
-    def among(self, names: Iterable[str]) -> dict[str, list[str]]:
+    def serving_among(self, names: Iterable[str]) -> dict[str, list[str]]:
         """Return the serving instances out of `names`, by pod type.
 
         Pod types without a task that must keep running are left out.
         """
-        by_type = wanted(self._service, (name for name in names if name in self._serving))
+        by_type = wanted_by_type(self._service, (name for name in names if name in self._serving))
         return {
             pod_type: names_of_type
             for pod_type, names_of_type in by_type.items()
             if self._service.pod(pod_type).vital_tasks
         }
 
-    def without(self, names: Iterable[str]) -> list[Outage]:
+    def outages_without(self, names: Iterable[str]) -> list[Outage]:
         """Return the losses that occur if these instances go down now."""
         outages: list[Outage] = []
-        for pod_type, stopping in self.among(names).items():
+        for pod_type, stopping in self.serving_among(names).items():
             outages += self._outages_of_type(self._service.pod(pod_type), stopping)
         return outages
 
     def _outages_of_type(self, spec: PodSpec, stopping: list[str]) -> Iterator[Outage]:
         reliable = self._reliable.get(spec.type, frozenset())
         remaining = len(reliable) - sum(name in reliable for name in stopping)
-        loss = loss_with(spec, remaining)
-        if loss is Loss.LAST_INSTANCE:
+        loss = worst_loss(spec, remaining)
+        if loss is LossKind.LAST_INSTANCE:
             if spec.count == 1:
                 text = f"{stopping[0]} is the only instance of {spec.type}"
             else:
                 text = f"no instance of {spec.type} would serve"
-            yield Outage(Loss.LAST_INSTANCE, is_needed(self._service, spec), text)
+            yield Outage(LossKind.LAST_INSTANCE, is_needed_by_clients(self._service, spec), text)
             return
         would_serve = f"{remaining} of {spec.count} instances of {spec.type} would serve"
-        if loss is Loss.MAJORITY:
-            yield Outage(Loss.MAJORITY, True, f"{would_serve}, which is no majority")
+        if loss is LossKind.MAJORITY:
+            yield Outage(LossKind.MAJORITY, True, f"{would_serve}, which is no majority")
             return
-        if loss is Loss.COPIES:
+        if loss is LossKind.COPIES:
             text = f"{would_serve}; min-serving-copies is {spec.min_serving_copies}"
             at_most_half_remain = 2 * remaining <= spec.count
-            yield Outage(Loss.COPIES, service_down=at_most_half_remain, text=text)
+            yield Outage(LossKind.COPIES, service_down=at_most_half_remain, text=text)
         for endpoint, role in self._roles.items():
             if role.leader in stopping:
                 leads = "leads" if endpoint == "leader" else f"leads {endpoint}"
                 text = f"{role.leader} {leads}: its clients wait until another one leads"
-                yield Outage(Loss.LEADER, False, text)
+                yield Outage(LossKind.LEADER, False, text)
 
 
-def is_needed(service: ServiceSpec, spec: PodSpec) -> bool:
+def is_needed_by_clients(service: ServiceSpec, spec: PodSpec) -> bool:
     """Return whether clients need this pod type.
 
     Clients do not need a pod of tools: a type with neither data nor ports, in a service in which

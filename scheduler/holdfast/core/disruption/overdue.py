@@ -20,7 +20,7 @@ from math import inf
 from immutables import Map
 
 from holdfast.core.launch.executor_release import release_of
-from holdfast.core.pacing import Alarms, take
+from holdfast.core.pacing import Alarms, take_first
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast_executor.contract.features import EVIDENCE
@@ -49,7 +49,7 @@ class OverdueReports:
         self._listening_since: float | None = None
         """Since when the scheduler could receive reports, at the last call; None if it couldn't."""
 
-    def follow(self) -> None:
+    def follow_changes(self) -> None:
         """Subscribe to the ledger's changes. Repeat that after an update has reset the ledger."""
         self._ledger.changes.follow_reports(self._changed)
 
@@ -58,13 +58,13 @@ class OverdueReports:
 
         The result is the same object as long as nothing has changed.
         """
-        listening_since = self._ledger.observed.evidence.listening
+        listening_since = self._ledger.observed.evidence.listening_since
         if listening_since != self._listening_since:
             self._start_over(listening_since)
         if listening_since is None or now < listening_since + OVERDUE_SECONDS:
             return self._overdue  # no report can be overdue yet
-        changed_names = take(self._changed, len(self._changed))
-        for name in (*changed_names, *self._alarms.due(now)):
+        changed_names = take_first(self._changed, len(self._changed))
+        for name in (*changed_names, *self._alarms.take_due(now)):
             self._inspect(name, now)
         return self._overdue
 
@@ -91,7 +91,7 @@ class OverdueReports:
         """Return since when a report of the instance is awaited; `inf` if it sends no reports."""
         evidence = self._ledger.observed.evidence
         running_by_name = {task.name: task for task in pod.tasks if task.running}
-        if evidence.listening is None or not running_by_name or pod.reservation is None:
+        if evidence.listening_since is None or not running_by_name or pod.reservation is None:
             return inf
         volumes = pod.reservation.volumes
         task_specs = self._ledger.spec_of(pod).tasks
@@ -105,12 +105,12 @@ class OverdueReports:
             return inf
 
         # The wait begins at the latest of: the subscription, a task becoming ready, and a report.
-        times = [evidence.listening]
+        times = [evidence.listening_since]
         for task in running_by_name.values():
-            times.append(evidence.ready.get(task.id, task.since))
-            if task.id in evidence.checked:
-                times.append(evidence.checked[task.id].heard)
+            times.append(evidence.ready_since.get(task.id, task.since))
+            if task.id in evidence.check_reports:
+                times.append(evidence.check_reports[task.id].reported_at)
         for volume in volumes:
             if volume.id in evidence.volumes:
-                times.append(evidence.volumes[volume.id].heard)
+                times.append(evidence.volumes[volume.id].reported_at)
         return max(times)

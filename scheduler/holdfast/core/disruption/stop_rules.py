@@ -19,12 +19,12 @@ from enum import Enum, auto
 
 from holdfast.core.disruption.disruption_check import DisruptionAction
 from holdfast.core.instances.activity_table import Activity
-from holdfast.core.instances.requirement import Reason, Requirement
+from holdfast.core.instances.requirement import Requirement, WaitReason
 from holdfast.core.records.causes import Cause
 from holdfast.core.records.pods import Pod
 
 
-class Rule(Enum):
+class StopRule(Enum):
     """A condition that must hold before an instance stops."""
 
     FILES = auto()
@@ -83,42 +83,56 @@ class Rule(Enum):
     """If the instance is the leader, it has tried a switchover. This rule begins the switchover."""
 
 
-CAN_START = (Rule.RECOVERY, Rule.SECRETS)
+CAN_START = (StopRule.RECOVERY, StopRule.SECRETS)
 """The instance would be launched again after the stop."""
 
-CAN_RESTART = (Rule.FILES, *CAN_START, Rule.IMAGE, Rule.STORAGE, Rule.ACTIVE)
+CAN_RESTART = (StopRule.FILES, *CAN_START, StopRule.IMAGE, StopRule.STORAGE, StopRule.ACTIVE)
 """The instance would come back on its agent with all its files."""
 
-CAN_RELOCATE = (Rule.WAY_BACK, *CAN_START, Rule.GUARDRAILS)
+CAN_RELOCATE = (StopRule.WAY_BACK, *CAN_START, StopRule.GUARDRAILS)
 """The instance may leave its agent, and would be launched elsewhere."""
 
-NEXT_LAUNCH_WORKS = (Rule.IMAGE, Rule.SUPPORTED)
+NEXT_LAUNCH_WORKS = (StopRule.IMAGE, StopRule.SUPPORTED)
 """The current svc.yml, with which a replaced instance starts, is able to run."""
 
-AT_ONCE = (Rule.BUDGET, Rule.READY)
+IMMEDIATE_BUDGET = (StopRule.BUDGET, StopRule.READY)
 """`max-unavailable`, for a stop that does not wait in the queue of the plans."""
 
-QUEUED_BUDGET = (Rule.QUEUE, Rule.READY, Rule.RECONCILED)
+QUEUED_BUDGET = (StopRule.QUEUE, StopRule.READY, StopRule.RECONCILED)
 """`max-unavailable`, for a stop that waits in the queue of the plans."""
 
-PLANNED = (Rule.FILES, Rule.SECRETS, Rule.IMAGE, Rule.STORAGE, Rule.ACTIVE, *QUEUED_BUDGET)
+PLANNED = (
+    StopRule.FILES,
+    StopRule.SECRETS,
+    StopRule.IMAGE,
+    StopRule.STORAGE,
+    StopRule.ACTIVE,
+    *QUEUED_BUDGET,
+)
 """The rules that the restarts by plans share."""
 
-FINAL_CHECKS = (Rule.ACTIVITY, Rule.CHECK)
+FINAL_CHECKS = (StopRule.ACTIVITY, StopRule.CHECK)
 """The last rules of a stop without a switchover, such as a stop by an operator's command."""
 
-GRACEFUL_END = (Rule.ACTIVITY, Rule.ROLE, Rule.CHECK, Rule.ECHO, Rule.HAND_OVER)
+GRACEFUL_END = (StopRule.ACTIVITY, StopRule.ROLE, StopRule.CHECK, StopRule.ECHO, StopRule.HAND_OVER)
 """The last rules of a stop that can wait, so that a leader has the time for a switchover."""
 
-DRILL_RULES = (*AT_ONCE, Rule.RECONCILED, *FINAL_CHECKS, Rule.ECHO)
+DRILL_RULES = (*IMMEDIATE_BUDGET, StopRule.RECONCILED, *FINAL_CHECKS, StopRule.ECHO)
 """The last rules of a drill, which causes a failure on purpose."""
 
-OF_LEADERS = (Rule.LAST, Rule.ACTIVITY, Rule.ROLE, Rule.HAND_OVER)
+LEADER_RULES = (StopRule.LAST, StopRule.ACTIVITY, StopRule.ROLE, StopRule.HAND_OVER)
 """The rules that make a stop wait because of a leader or a switchover."""
 
 FORCE_SKIPS = frozenset(
-    {Rule.WAY_BACK, Rule.FILES, Rule.IMAGE, Rule.STORAGE, Rule.STOPPABLE, Rule.ACTIVE}
-    | {Rule.SUPPORTED, *AT_ONCE, *FINAL_CHECKS}
+    {
+        StopRule.WAY_BACK,
+        StopRule.FILES,
+        StopRule.IMAGE,
+        StopRule.STORAGE,
+        StopRule.STOPPABLE,
+        StopRule.ACTIVE,
+    }
+    | {StopRule.SUPPORTED, *IMMEDIATE_BUDGET, *FINAL_CHECKS}
 )
 """The rules that a command with `--force` skips."""
 
@@ -126,7 +140,7 @@ FORCE_SKIPS = frozenset(
 class RuleList:
     """The value of a `StopAction`. Equal lists stay distinct, so no action becomes an alias."""
 
-    def __init__(self, kind: DisruptionAction, *rules: Rule, urgent: bool = False) -> None:
+    def __init__(self, kind: DisruptionAction, *rules: StopRule, urgent: bool = False) -> None:
         self.kind = kind
         """The purpose of the stop, as the disruption check receives it."""
         self.rules = rules
@@ -143,80 +157,105 @@ _DECOMMISSION = DisruptionAction.DECOMMISSION
 _MAINTENANCE = DisruptionAction.MAINTENANCE
 
 
-class Action(Enum):
+class StopAction(Enum):
     """The purposes for which an instance stops, each with its rules."""
 
     # -- Plans
 
     UPDATE = RuleList(
-        _RESTART, Rule.LAST, *PLANNED, Rule.WRITERS, Rule.UPDATE, Rule.ROOM, *GRACEFUL_END
+        _RESTART,
+        StopRule.LAST,
+        *PLANNED,
+        StopRule.WRITERS,
+        StopRule.UPDATE,
+        StopRule.ROOM,
+        *GRACEFUL_END,
     )
     """The instance restarts with a new version of svc.yml."""
-    PLAN = RuleList(_RESTART, *PLANNED, Rule.ROOM, *GRACEFUL_END)
+    PLAN = RuleList(_RESTART, *PLANNED, StopRule.ROOM, *GRACEFUL_END)
     """A custom plan of svc.yml stops tasks."""
-    BACKUP = RuleList(_RESTART, *PLANNED, Rule.ROOM, Rule.REPOSITORY, *GRACEFUL_END)
+    BACKUP = RuleList(_RESTART, *PLANNED, StopRule.ROOM, StopRule.REPOSITORY, *GRACEFUL_END)
     """The instance stops so that a backup can read its data."""
-    PENDING_RESTART = RuleList(_RESTART, Rule.LAST, *PLANNED, Rule.ROOM, *GRACEFUL_END)
+    PENDING_RESTART = RuleList(_RESTART, StopRule.LAST, *PLANNED, StopRule.ROOM, *GRACEFUL_END)
     """The instance restarts because of an `after-replace` rule."""
-    RESIZE = RuleList(_RESTART, Rule.LAST, *PLANNED, Rule.ROOM, *GRACEFUL_END)
+    RESIZE = RuleList(_RESTART, StopRule.LAST, *PLANNED, StopRule.ROOM, *GRACEFUL_END)
     """The instance restarts so that a volume gets another size."""
-    RECOVERY = RuleList(_RESTART, Rule.SECRETS)
+    RECOVERY = RuleList(_RESTART, StopRule.SECRETS)
     """Recovery stops the remaining tasks of an instance that it must launch again."""
-    UPDATE_OF_REPLACEMENT = RuleList(_RESTART, Rule.SECRETS, Rule.ROOM)
+    UPDATE_OF_REPLACEMENT = RuleList(_RESTART, StopRule.SECRETS, StopRule.ROOM)
     """An instance whose replacement is unfinished restarts with a new version of svc.yml."""
-    UNPLANNED_TASK = RuleList(_RESTART, Rule.CHECK)
+    UNPLANNED_TASK = RuleList(_RESTART, StopRule.CHECK)
     """Tasks stop because no plan of svc.yml has them any more."""
-    DECOMMISSION_STEP = RuleList(_DECOMMISSION, Rule.FILES, Rule.SECRETS, Rule.CHECK)
+    DECOMMISSION_STEP = RuleList(_DECOMMISSION, StopRule.FILES, StopRule.SECRETS, StopRule.CHECK)
     """Tasks stop for a step of the plan `decommission`."""
-    DECOMMISSION = RuleList(_DECOMMISSION, Rule.FILES, *FINAL_CHECKS)
+    DECOMMISSION = RuleList(_DECOMMISSION, StopRule.FILES, *FINAL_CHECKS)
     """An instance that svc.yml no longer asks for stops for good."""
 
     # -- Maintenance of a host
 
     CORDON = RuleList(
-        _MAINTENANCE, Rule.LAST, Rule.FILES, Rule.STOPPABLE, *QUEUED_BUDGET, *GRACEFUL_END
+        _MAINTENANCE,
+        StopRule.LAST,
+        StopRule.FILES,
+        StopRule.STOPPABLE,
+        *QUEUED_BUDGET,
+        *GRACEFUL_END,
     )
     """An operator has typed `maintenance start` for the host."""
     INVERSE_OFFER = RuleList(
-        _MAINTENANCE, Rule.FILES, Rule.STOPPABLE, *AT_ONCE, *GRACEFUL_END, urgent=True
+        _MAINTENANCE,
+        StopRule.FILES,
+        StopRule.STOPPABLE,
+        *IMMEDIATE_BUDGET,
+        *GRACEFUL_END,
+        urgent=True,
     )
     """Mesos' maintenance schedule asks whether the agent may go down."""
 
     # -- Moves and adoption
 
-    MOVE = RuleList(_RESTART, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, *GRACEFUL_END)
+    MOVE = RuleList(_RESTART, *CAN_RESTART, *IMMEDIATE_BUDGET, StopRule.RECONCILED, *GRACEFUL_END)
     """The instance stops for the last pass that copies its data to another agent."""
-    ADOPT = RuleList(_RESTART, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, Rule.ROOM, *GRACEFUL_END)
+    ADOPT = RuleList(
+        _RESTART, *CAN_RESTART, *IMMEDIATE_BUDGET, StopRule.RECONCILED, StopRule.ROOM, *GRACEFUL_END
+    )
     """The tasks of the old scheduler stop, so that Holdfast can start the instance."""
     GIVE_BACK = RuleList(
-        _RESTART, Rule.FILES, Rule.ACTIVE, *AT_ONCE, Rule.RECONCILED, *GRACEFUL_END
+        _RESTART,
+        StopRule.FILES,
+        StopRule.ACTIVE,
+        *IMMEDIATE_BUDGET,
+        StopRule.RECONCILED,
+        *GRACEFUL_END,
     )
     """Holdfast's tasks stop, so that the old scheduler can start the instance."""
 
     # -- Timers
 
     RENEW_CERTIFICATE = RuleList(
-        _RESTART, Rule.LAST, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, *GRACEFUL_END
+        _RESTART, StopRule.LAST, *CAN_RESTART, *IMMEDIATE_BUDGET, StopRule.RECONCILED, *GRACEFUL_END
     )
     """The instance restarts to get a new certificate."""
-    POLICY = RuleList(_REPLACE, *CAN_RELOCATE, Rule.UNLOCKED, Rule.CHECK)
+    POLICY = RuleList(_REPLACE, *CAN_RELOCATE, StopRule.UNLOCKED, StopRule.CHECK)
     """A policy replaces a failed instance. `recovery/decision.py` has applied `max-unavailable`
     when it set the deadline."""
-    DELAYED_REPLACE = RuleList(_REPLACE, Rule.REACHABLE, *CAN_RELOCATE, Rule.CHECK)
+    DELAYED_REPLACE = RuleList(_REPLACE, StopRule.REACHABLE, *CAN_RELOCATE, StopRule.CHECK)
     """A `pod replace` was postponed for an unreachable agent, and that agent has not returned."""
 
     # -- Commands
 
-    RESTART = RuleList(_RESTART, *CAN_RESTART, *AT_ONCE, *FINAL_CHECKS, urgent=True)
+    RESTART = RuleList(_RESTART, *CAN_RESTART, *IMMEDIATE_BUDGET, *FINAL_CHECKS, urgent=True)
     """The command `pod restart`."""
-    PAUSE = RuleList(_PAUSE, Rule.FILES, *CAN_START, Rule.STORAGE, *FINAL_CHECKS, urgent=True)
+    PAUSE = RuleList(
+        _PAUSE, StopRule.FILES, *CAN_START, StopRule.STORAGE, *FINAL_CHECKS, urgent=True
+    )
     """The command `pod pause`."""
     REPLACE = RuleList(
         _REPLACE,
         *CAN_RELOCATE,
         *NEXT_LAUNCH_WORKS,
-        Rule.STOPPABLE,
-        *AT_ONCE,
+        StopRule.STOPPABLE,
+        *IMMEDIATE_BUDGET,
         *FINAL_CHECKS,
         urgent=True,
     )
@@ -225,8 +264,8 @@ class Action(Enum):
         _REPLACE,
         *CAN_RELOCATE,
         *NEXT_LAUNCH_WORKS,
-        Rule.STOPPABLE,
-        *AT_ONCE,
+        StopRule.STOPPABLE,
+        *IMMEDIATE_BUDGET,
         *FINAL_CHECKS,
         urgent=True,
     )
@@ -245,30 +284,30 @@ class Action(Enum):
 
     # -- By a timer or a command
 
-    FAILOVER = RuleList(_RESTART, *CAN_RELOCATE, Rule.STORAGE)
+    FAILOVER = RuleList(_RESTART, *CAN_RELOCATE, StopRule.STORAGE)
     """An instance that is down starts on another agent with its replicated volumes. It loses no
     data."""
 
 
 ACTIVITY_BY_ACTION = {
-    Action.UPDATE: Activity.UPDATE,
-    Action.PLAN: Activity.PLAN_STOP,
-    Action.BACKUP: Activity.BACKUP_STOP,
-    Action.PENDING_RESTART: Activity.OWED_RESTART,
-    Action.RESIZE: Activity.RESIZE,
-    Action.DECOMMISSION: Activity.DECOMMISSION,
-    Action.CORDON: Activity.MAINTENANCE,
-    Action.INVERSE_OFFER: Activity.MAINTENANCE,
-    Action.MOVE: Activity.MOVE,
-    Action.ADOPT: Activity.ADOPTION,
-    Action.GIVE_BACK: Activity.ADOPTION,
-    Action.RENEW_CERTIFICATE: Activity.RENEWAL,
-    Action.RESTART: Activity.RESTART,
-    Action.PAUSE: Activity.PAUSE,
-    Action.REPLACE: Activity.REPLACE,
-    Action.RESTORE: Activity.RESTORE,
-    Action.DRILL: Activity.DRILL,
-    Action.DRILL_REPLACE: Activity.DRILL,
+    StopAction.UPDATE: Activity.UPDATE,
+    StopAction.PLAN: Activity.PLAN_STOP,
+    StopAction.BACKUP: Activity.BACKUP_STOP,
+    StopAction.PENDING_RESTART: Activity.OWED_RESTART,
+    StopAction.RESIZE: Activity.RESIZE,
+    StopAction.DECOMMISSION: Activity.DECOMMISSION,
+    StopAction.CORDON: Activity.MAINTENANCE,
+    StopAction.INVERSE_OFFER: Activity.MAINTENANCE,
+    StopAction.MOVE: Activity.MOVE,
+    StopAction.ADOPT: Activity.ADOPTION,
+    StopAction.GIVE_BACK: Activity.ADOPTION,
+    StopAction.RENEW_CERTIFICATE: Activity.RENEWAL,
+    StopAction.RESTART: Activity.RESTART,
+    StopAction.PAUSE: Activity.PAUSE,
+    StopAction.REPLACE: Activity.REPLACE,
+    StopAction.RESTORE: Activity.RESTORE,
+    StopAction.DRILL: Activity.DRILL,
+    StopAction.DRILL_REPLACE: Activity.DRILL,
 }
 """The row of `activity_table.py` that says which other operations conflict with each action."""
 
@@ -277,7 +316,7 @@ ACTIVITY_BY_ACTION = {
 class StopRequest:
     """A request to the gate for permission to stop tasks of one instance."""
 
-    action: Action
+    action: StopAction
     """The purpose of the stop, which selects the rules."""
     pod: Pod
     """The record of the instance."""
@@ -285,16 +324,16 @@ class StopRequest:
     """The names of the tasks to stop."""
     reason: Cause
     """Why the tasks stop, for the disruption check and for messages."""
-    skip: Container[Rule] = ()
+    skipped_rules: Container[StopRule] = ()
     """The rules that do not apply to this request."""
-    then: Requirement | None = None
+    next_launch: Requirement | None = None
     """The tasks that a plan launches after the stop. None means the entire instance."""
-    together: Collection[str] = ()
+    stopping_together: Collection[str] = ()
     """All instances that stop at the same time, including this one; empty if it stops alone."""
-    besides: Collection[str] | None = None
+    also_down: Collection[str] | None = None
     """The instances that will be down at that time for another reason. None means the instances on
     the agents that are down for maintenance, or about to be."""
-    ahead: Collection[str] = ()
+    due_to_stop: Collection[str] = ()
     """The instances of the pod type that have yet to stop for the same reason. A leader waits for
     them."""
     activity: Activity | None = None
@@ -302,10 +341,10 @@ class StopRequest:
 
 
 @dataclass(frozen=True, slots=True)
-class Denial:
+class StopDenial:
     """The gate's answer to a request that it does not permit."""
 
-    rule: Rule
+    rule: StopRule
     """The first rule that forbids the stop."""
-    reason: Reason
+    reason: WaitReason
     """The explanation for operators."""

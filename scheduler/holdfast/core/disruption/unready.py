@@ -11,7 +11,7 @@ The results of the checks come from status updates and from the executors' repor
 from collections.abc import Iterator
 from math import inf
 
-from holdfast.core.evidence.checks import Failing
+from holdfast.core.evidence.checks import FailingCheck
 from holdfast.core.pacing import Alarms
 from holdfast.core.records.ledger import Ledger
 from holdfast_executor.contract.report import READINESS
@@ -28,7 +28,7 @@ class UnreadyInstances:
         self._ledger = ledger
         self._changed: dict[str, None] = {}
         """The names of the instances to inspect, as an ordered set. The ledger adds to it."""
-        for task_id in ledger.observed.evidence.failing:
+        for task_id in ledger.observed.evidence.failing_checks:
             if instance_name := ledger.owner_of(task_id):
                 self._changed[instance_name] = None
         ledger.changes.follow_reports(self._changed)
@@ -39,11 +39,11 @@ class UnreadyInstances:
 
     def instances(self, now: float) -> frozenset[str]:
         """Return the names of the unready instances; the same object while they do not change."""
-        if not self._ledger.observed.evidence.failing and not self._unready:
+        if not self._ledger.observed.evidence.failing_checks and not self._unready:
             self._changed.clear()
             return self._unready
         flipped = set()
-        for name in (*self._changed, *self._alarms.due(now)):
+        for name in (*self._changed, *self._alarms.take_due(now)):
             failures = list(self._readiness_failures(name))
             self._alarms.set(name, _next_change(failures, now))
             is_unready = any(failure.counts(now) for failure in failures)
@@ -54,19 +54,19 @@ class UnreadyInstances:
             self._unready = self._unready.symmetric_difference(flipped)
         return self._unready
 
-    def _readiness_failures(self, name: str) -> Iterator[Failing]:
+    def _readiness_failures(self, name: str) -> Iterator[FailingCheck]:
         """Yield the failures of the readiness checks of the instance's running vital tasks."""
         ledger = self._ledger
         pod = ledger.pods.get(name)
         if pod is None:
             return
         for task in pod.tasks:
-            failure = ledger.observed.evidence.failing.get(task.id, {}).get(READINESS)
+            failure = ledger.observed.evidence.failing_checks.get(task.id, {}).get(READINESS)
             if failure and task.running and task.name in ledger.spec_of(pod).vital_tasks:
                 yield failure
 
 
-def _next_change(failures: list[Failing], now: float) -> float:
+def _next_change(failures: list[FailingCheck], now: float) -> float:
     """Return the next time at which a failure begins or ceases to count; `inf` if there is none."""
     times: list[float] = []
     for failure in failures:

@@ -12,7 +12,7 @@ from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from holdfast.core.records.drills import Check, DrillRun, Writes
+from holdfast.core.records.drills import DrillCheck, DrillRun, WriteRange
 
 NumberRanges = Sequence[tuple[int, int]]
 """A set of numbers, as pairs of the first and the last number of a range. Both are included."""
@@ -42,28 +42,28 @@ class DrillFigures(NamedTuple):
     """The number of acknowledged writes that are missing. None until the writes were read back."""
     longest_gap: float | None
     """The longest pause of writes, in seconds. None until the fault was requested."""
-    noticed: float | None
+    seconds_until_noticed: float | None
     """Seconds from the fault until the service's status showed a problem. None if it has not."""
-    told: float | None
+    seconds_until_notified: float | None
     """Seconds from the fault until a receiver accepted a notification. None if no receiver has."""
-    well: float | None
+    seconds_until_recovered: float | None
     """Seconds from the fault until the service had recovered. None if that was not confirmed."""
 
 
-def acknowledged_writes(run: DrillRun) -> list[Writes]:
+def acknowledged_writes(run: DrillRun) -> list[WriteRange]:
     """Return the acknowledged ranges of all writers, sorted by time."""
-    ranges: list[Writes] = []
+    ranges: list[WriteRange] = []
     for writer in run.writers:
         ranges.extend(writer.acknowledged)
     return sorted(ranges, key=lambda writes: writes.began)
 
 
-def count_writes(ranges: Iterable[Writes]) -> int:
+def count_writes(ranges: Iterable[WriteRange]) -> int:
     """Return how many single writes the ranges contain."""
     return sum(writes.count for writes in ranges)
 
 
-def lost_writes(acknowledged: Iterable[Writes], read_back: NumberRanges) -> list[Writes]:
+def lost_writes(acknowledged: Iterable[WriteRange], read_back: NumberRanges) -> list[WriteRange]:
     """Return the acknowledged writes that were not read back. Their times are interpolated.
 
     Example: 1-10 were acknowledged, and 1-4 and 8-12 were read back. The result is 5-7.
@@ -88,7 +88,7 @@ def _merge_ranges(ranges: Iterable[tuple[int, int]]) -> list[tuple[int, int]]:
     return merged
 
 
-def _missing_numbers(writes: Writes, present: NumberRanges) -> Iterator[tuple[int, int]]:
+def _missing_numbers(writes: WriteRange, present: NumberRanges) -> Iterator[tuple[int, int]]:
     """Yield the ranges within `writes` that `present` lacks. `present` is sorted and merged."""
     next_expected = writes.first
     # Skip the ranges that end before `writes`. The range before the insertion point may overlap.
@@ -103,16 +103,16 @@ def _missing_numbers(writes: Writes, present: NumberRanges) -> Iterator[tuple[in
         yield next_expected, writes.last
 
 
-def _subrange(writes: Writes, first: int, last: int) -> Writes:
+def _subrange(writes: WriteRange, first: int, last: int) -> WriteRange:
     """Return a part of `writes`. Its times assume that the writes came at an even pace."""
     seconds_per_write = (writes.ended - writes.began) / max(writes.count - 1, 1)
     began = writes.began + (first - writes.first) * seconds_per_write
     ended = writes.began + (last - writes.first) * seconds_per_write
-    return Writes(first, last, began, ended)
+    return WriteRange(first, last, began, ended)
 
 
 def find_gaps(
-    acknowledged: Iterable[Writes], since: float, until: float | None = None
+    acknowledged: Iterable[WriteRange], since: float, until: float | None = None
 ) -> list[WriteGap]:
     """Return the gaps between the ranges, as far as they end after the time `since`.
 
@@ -133,14 +133,14 @@ def find_gaps(
     return gaps
 
 
-def gaps_of(run: DrillRun) -> list[WriteGap]:
+def gaps_since_fault(run: DrillRun) -> list[WriteGap]:
     """Return the gaps between the request for the fault and the writers' latest report."""
     if run.ordered_at is None:
         return []
     return find_gaps(acknowledged_writes(run), since=run.ordered_at, until=run.observed)
 
 
-def figures(run: DrillRun) -> DrillFigures:
+def drill_figures(run: DrillRun) -> DrillFigures:
     """Return the key numbers of a drill. The drill may still be running."""
 
     def seconds_after_fault(at: float | None) -> float | None:
@@ -150,23 +150,23 @@ def figures(run: DrillRun) -> DrillFigures:
 
     acknowledged_count = count_writes(acknowledged_writes(run))
     sent_count = sum(writer.sent for writer in run.writers)
-    longest_gap = max((gap.seconds for gap in gaps_of(run)), default=0.0)
+    longest_gap = max((gap.seconds for gap in gaps_since_fault(run)), default=0.0)
     # `well_at` alone proves no recovery: a stopped drill sets it while problems may still be open.
     has_recovered = any(
-        finding.check is Check.RECOVERY and finding.passed for finding in run.findings
+        finding.check is DrillCheck.RECOVERY and finding.passed for finding in run.findings
     )
     return DrillFigures(
         acknowledged=acknowledged_count,
         unanswered=max(sent_count - acknowledged_count, 0),
         lost=None if run.lost is None else run.lost_count,
         longest_gap=None if run.ordered_at is None else longest_gap,
-        noticed=seconds_after_fault(run.noticed_at),
-        told=seconds_after_fault(run.told_at),
-        well=seconds_after_fault(run.well_at) if has_recovered else None,
+        seconds_until_noticed=seconds_after_fault(run.noticed_at),
+        seconds_until_notified=seconds_after_fault(run.told_at),
+        seconds_until_recovered=seconds_after_fault(run.well_at) if has_recovered else None,
     )
 
 
-def format_ranges(ranges: Sequence[Writes], limit: int = 10) -> str:
+def format_ranges(ranges: Sequence[WriteRange], limit: int = 10) -> str:
     """Return the first `limit` ranges as a text such as `1000017-1000040, 2000005`."""
     texts = (
         f"{writes.first}-{writes.last}" if writes.count > 1 else str(writes.first)

@@ -11,7 +11,7 @@ disruption check.
 
 from dataclasses import replace
 
-from holdfast.core.drills import rails
+from holdfast.core.drills import safety_rules
 from holdfast.core.drills.context import DrillContext
 from holdfast.core.drills.faults.driver import FaultDriver
 from holdfast.core.drills.probe import Probe
@@ -34,7 +34,7 @@ def request_clearance(context: DrillContext, probe: Probe, driver: FaultDriver) 
     views = {name: service.view(context.now) for name, service in context.services.items()}
     # The safety rules also need the facts about the scheduler's process.
     views[context.service_name] = replace(view, drill_site=context.site)
-    if reason := rails.why_no_longer_safe(views, context.service_name, run):
+    if reason := safety_rules.why_no_longer_safe(views, context.service_name, run):
         return reason
     if reason := _why_targets_outdated(view, run):
         return reason
@@ -44,7 +44,7 @@ def request_clearance(context: DrillContext, probe: Probe, driver: FaultDriver) 
         return "an executor does not answer"
 
     # The loss of a machine also takes down the instances of other services on that machine.
-    bystanders = rails.bystanders(views, context.service_name, run.spec, run.hosts, run.zone)
+    bystanders = safety_rules.bystanders(views, context.service_name, run.spec, run.hosts, run.zone)
     return _ask_gates(context, {context.service_name: list(run.instances), **bystanders})
 
 
@@ -67,13 +67,13 @@ def _ask_gates(context: DrillContext, instances_by_service: dict[str, list[str]]
     for service_name, instances in instances_by_service.items():
         # LOSE_DISK goes on to replace its own targets by instances with empty volumes.
         ends_in_replace = run.spec.fault is Fault.LOSE_DISK and service_name == context.service_name
-        gate_access = context.services[service_name].core.drills
-        refusal = gate_access.refusal(instances, run.name, ends_in_replace, context.now)
-        if gate_access.has_asked:
+        gate_access = context.services[service_name].core.drill_access
+        refusal = gate_access.why_stop_refused(instances, run.name, ends_in_replace, context.now)
+        if gate_access.has_asked_disruption_check:
             # The service's next step sends the request to its disruption check.
             context.services_to_step.add(service_name)
         if refusal:
             return refusal
     for service_name, instances in instances_by_service.items():
-        context.services[service_name].core.drills.passed(instances)
+        context.services[service_name].core.drill_access.record_stop(instances)
     return None

@@ -17,14 +17,22 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Protocol
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as cmd
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.core import Core
 from holdfast.core.drills.executors import ExecutorChannel
 from holdfast.core.drills.open_conditions import open_conditions
 from holdfast.core.effects import Effect, Log, Reply
-from holdfast.core.records.drill_site import NO_SITE
-from holdfast.core.records.drills import Check, DrillRun, Finding, Happening, Moment, Phase, Place
+from holdfast.core.records.drill_site import DEFAULT_DRILL_SITE
+from holdfast.core.records.drills import (
+    DrillCheck,
+    DrillExecutor,
+    DrillFinding,
+    DrillPhase,
+    DrillRun,
+    TimelineEntry,
+    TimelineEntryKind,
+)
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.task_records import Task
 from holdfast.core.view import View
@@ -32,7 +40,7 @@ from holdfast.printable import printable
 
 MAX_TIMELINE_ENTRIES = 100
 """A timeline of this length takes no more entries of the `_REPEATABLE_KINDS`."""
-_REPEATABLE_KINDS = (Happening.LEADER, Happening.SCHEDULER)
+_REPEATABLE_KINDS = (TimelineEntryKind.LEADER, TimelineEntryKind.SCHEDULER)
 """The timeline entries that can repeat without limit: a new leader, and a new scheduler."""
 MAX_TEXT_LENGTH = 500
 """The length in characters to which texts in the record are cut."""
@@ -67,7 +75,7 @@ class DrillContext:
         """Sends instructions to executors, and keeps their reports."""
         self.services: Mapping[str, DrilledService] = {}
         """All services of the framework, by name. Empty until the drill's first step."""
-        self.site = NO_SITE
+        self.site = DEFAULT_DRILL_SITE
         """Facts about the scheduler's process, such as which services have a notification route."""
         self.now = 0.0
         """The time of the current step, in seconds since the epoch."""
@@ -103,7 +111,7 @@ class DrillContext:
         """Whether a check has failed, or the drill was stopped."""
         return bool(self.run.failures or self.run.stopped)
 
-    def remaining_tasks(self, executor: Place) -> list[Task]:
+    def remaining_tasks(self, executor: DrillExecutor) -> list[Task]:
         """Return the tasks in `executor.task_ids` that are not known to have ended.
 
         A restarted task has a new id, and does not count.
@@ -117,44 +125,46 @@ class DrillContext:
         """Set fields of the drill's record."""
         self.run = replace(self.run, **fields)
 
-    def enter_phase(self, phase: Phase) -> None:
+    def enter_phase(self, phase: DrillPhase) -> None:
         self.update_run(phase=phase, phase_at=self.now)
 
-    def add_to_timeline(self, kind: Happening, text: str, at: float | None = None) -> None:
+    def add_to_timeline(self, kind: TimelineEntryKind, text: str, at: float | None = None) -> None:
         """Add an entry to the timeline of the drill's report, and log it. `at` defaults to now."""
-        entry = Moment(self.now if at is None else at, kind, printable(text, MAX_TEXT_LENGTH))
+        entry = TimelineEntry(
+            self.now if at is None else at, kind, printable(text, MAX_TEXT_LENGTH)
+        )
         has_room = len(self.run.timeline) < MAX_TIMELINE_ENTRIES
         if has_room or kind not in _REPEATABLE_KINDS:
             self.update_run(timeline=(*self.run.timeline, entry))
-        is_failure = kind is Happening.FAILED
+        is_failure = kind is TimelineEntryKind.FAILED
         self.effects.append(Log(f"drill {self.run.name}: {entry.text}", warning=is_failure))
 
-    def has_finding(self, check: Check) -> bool:
+    def has_finding(self, check: DrillCheck) -> bool:
         """Return whether the check has already passed or failed."""
         return any(finding.check is check for finding in self.run.findings)
 
-    def pass_check(self, check: Check, text: str) -> None:
+    def pass_check(self, check: DrillCheck, text: str) -> None:
         """Record that the check has passed. Do nothing if the check already has a finding."""
         if not self.has_finding(check):
             self._add_finding(check, text, passed=True)
 
-    def fail_check(self, check: Check, text: str) -> None:
+    def fail_check(self, check: DrillCheck, text: str) -> None:
         """Record that the check has failed. Do nothing if the check already has a finding."""
         if not self.has_finding(check):
             self._add_finding(check, text, passed=False)
-            self.add_to_timeline(Happening.FAILED, text)
+            self.add_to_timeline(TimelineEntryKind.FAILED, text)
 
-    def _add_finding(self, check: Check, text: str, passed: bool) -> None:
-        finding = Finding(check, passed, printable(text, MAX_TEXT_LENGTH), self.now)
+    def _add_finding(self, check: DrillCheck, text: str, passed: bool) -> None:
+        finding = DrillFinding(check, passed, printable(text, MAX_TEXT_LENGTH), self.now)
         self.update_run(findings=(*self.run.findings, finding))
 
     def stop_drill(self, reason: str) -> None:
         """Cut the drill short without blaming the service. Only the first reason is kept."""
         if not self.run.stopped:
             self.update_run(stopped=printable(reason, MAX_TEXT_LENGTH))
-            self.add_to_timeline(Happening.STOPPED, f"stopped: {reason}")
+            self.add_to_timeline(TimelineEntryKind.STOPPED, f"stopped: {reason}")
 
-    def run_command(self, command: od.Command) -> Reply | None:
+    def run_command(self, command: cmd.Command) -> Reply | None:
         """Give the service an operator's command in the name of the drill, and return the reply.
 
         None means that the command waits, for example for the service's disruption check. The
@@ -162,4 +172,4 @@ class DrillContext:
         """
         self.services_to_step.add(self.service_name)
         command = replace(command, id=self.run.id, by=f"drill {self.run.name}")
-        return self.services[self.service_name].core.drills.order(command, self.now)
+        return self.services[self.service_name].core.drill_access.run_command(command, self.now)

@@ -14,7 +14,7 @@ estimates each executor's clock from the reports, and converts times in both dir
 from collections.abc import Callable, Hashable
 
 from holdfast.core.effects import Effect, TellExecutor
-from holdfast.core.records.drills import Place
+from holdfast.core.records.drills import DrillExecutor
 from holdfast_executor.contract.drill import Ask, FaultState, JobState, Order, Report
 
 RESEND_SECONDS = 1.0
@@ -49,42 +49,44 @@ class ExecutorChannel:
         if previous_report is None or report.clock >= previous_report.clock:
             self._reports[executor_id] = report
 
-    def last_report_time(self, executor: Place) -> float | None:
+    def last_report_time(self, executor: DrillExecutor) -> float | None:
         """Return when the newest report was made, in scheduler time. None if there is no report."""
         report = self._reports.get(executor.executor_id)
         if report is None:
             return None
         return self.to_scheduler_time(executor, report.clock)
 
-    def to_scheduler_time(self, executor: Place, executor_time: float) -> float:
+    def to_scheduler_time(self, executor: DrillExecutor, executor_time: float) -> float:
         """Convert a time from the executor's clock. The executor must have reported."""
         return round(executor_time + self._clock_offsets[executor.executor_id], 3)
 
-    def to_executor_time(self, executor: Place, scheduler_time: float) -> float:
+    def to_executor_time(self, executor: DrillExecutor, scheduler_time: float) -> float:
         """Convert a time to the executor's clock. The executor must have reported.
 
         The result is early by the travel time of a report, so no fault outlasts its deadline.
         """
         return scheduler_time - self._clock_offsets[executor.executor_id]
 
-    def fault_state(self, executor: Place, fault_id: str) -> FaultState | None:
+    def fault_state(self, executor: DrillExecutor, fault_id: str) -> FaultState | None:
         """Return the reported state of a fault, or None if the executor has not reported it."""
         report = self._reports.get(executor.executor_id)
         return report.faults.get(fault_id) if report else None
 
-    def job_state(self, executor: Place, job_number: int) -> JobState | None:
+    def job_state(self, executor: DrillExecutor, job_number: int) -> JobState | None:
         """Return the reported state of a job, or None if the executor has not reported it."""
         report = self._reports.get(executor.executor_id)
         return report.jobs.get(job_number) if report else None
 
-    def ensure_clock_known(self, executor: Place, now: float) -> bool:
+    def ensure_clock_known(self, executor: DrillExecutor, now: float) -> bool:
         """Return whether the executor's clock is known. If it is not, ask for a report."""
         if executor.executor_id in self._clock_offsets:
             return True
         self.send(executor, "ask", Ask(self._drill_id), now)
         return False
 
-    def send(self, executor: Place, topic: Hashable, instruction: Order, now: float) -> None:
+    def send(
+        self, executor: DrillExecutor, topic: Hashable, instruction: Order, now: float
+    ) -> None:
         """Send an instruction, unless the executor has just been sent one with the same topic.
 
         `topic` is any key that the caller chooses. It only serves this rate limit.

@@ -12,18 +12,22 @@ problem, and keeps both failures.
 from dataclasses import replace
 
 from holdfast.core.drills.context import DrillContext
-from holdfast.core.records.drills import Before
+from holdfast.core.records.drills import FailuresBeforeDrill
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import Task
 
 
-def failure_histories(context: DrillContext) -> tuple[Before, ...]:
+def failure_histories(context: DrillContext) -> tuple[FailuresBeforeDrill, ...]:
     """Return the current failure history of each live task of the instances that the drill hits."""
     histories = []
     for name in context.run.instances:
         for task in context.ledger.pods[name].tasks:
             if task.live:
-                histories.append(Before(name, task.name, task.id, task.failures, task.failed))
+                histories.append(
+                    FailuresBeforeDrill(
+                        name, task.name, task.id, task.failure_count, task.last_failure
+                    )
+                )
     return tuple(histories)
 
 
@@ -49,20 +53,24 @@ def forgive_drill_failures(context: DrillContext) -> None:
         context.update_run(before=tuple(still_pending))
 
 
-def _has_failed_once_since(task: Task, saved: Before) -> bool:
+def _has_failed_once_since(task: Task, saved: FailuresBeforeDrill) -> bool:
     """Return whether the task has had one failure, and no more, since its history was saved.
 
     A task has two counters. `failures` sets the restart backoff. `failed` describes the last
     failure, and `failed.times` counts the recent failures.
     """
-    if task.failed is None or task.failed == saved.failed:
+    if task.last_failure is None or task.last_failure == saved.failed:
         return False
     times_before = saved.failed.times if saved.failed else 0
-    return task.failures <= saved.failures + 1 and task.failed.times <= times_before + 1
+    return task.failure_count <= saved.failures + 1 and task.last_failure.times <= times_before + 1
 
 
-def _restore_history(context: DrillContext, pod: Pod, task: Task, saved: Before) -> None:
-    forgiven = replace(task, failures=max(task.failures - 1, 0), failed=saved.failed)
+def _restore_history(
+    context: DrillContext, pod: Pod, task: Task, saved: FailuresBeforeDrill
+) -> None:
+    forgiven = replace(
+        task, failure_count=max(task.failure_count - 1, 0), last_failure=saved.failed
+    )
     tasks = tuple(forgiven if other.name == task.name else other for other in pod.tasks)
     context.ledger.put_pod(replace(pod, tasks=tasks))
     # The service's next step stores the changed record.

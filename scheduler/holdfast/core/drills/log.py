@@ -14,7 +14,13 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from holdfast.core.effects import Effect, Log, Write
-from holdfast.core.records.drills import DRILL_RUN, DRILLS, KEPT_RUNS, DrillRun, open_failures
+from holdfast.core.records.drills import (
+    DRILL_RUN_CODEC,
+    DRILLS_FOLDER,
+    KEPT_RUNS,
+    DrillRun,
+    open_failures,
+)
 from holdfast.core.records.load import Stored
 
 STORE_INTERVAL_SECONDS = 1.0
@@ -33,10 +39,10 @@ class DrillLog:
         """The log lines about damaged records, until `take_effects` hands them out."""
         runs = []
         for path in stored:
-            if not path.startswith(DRILLS):
+            if not path.startswith(DRILLS_FOLDER):
                 continue
             try:
-                runs.append(DRILL_RUN.from_json(stored[path]))
+                runs.append(DRILL_RUN_CODEC.from_json(stored[path]))
             except (KeyError, TypeError, ValueError) as error:
                 warning = Log(f"the record {path} is damaged: {error}", warning=True)
                 self._pending_warnings.append(warning)
@@ -79,7 +85,7 @@ class DrillLog:
         dropped_ids = self._stored_runs.keys() - {run.id for run in self.runs}
         for run_id in sorted(dropped_ids):
             del self._stored_runs[run_id]
-            yield Write(DRILLS + run_id, None)  # None deletes the record.
+            yield Write(DRILLS_FOLDER + run_id, None)  # None deletes the record.
 
         for run in self.runs:
             stored_run = self._stored_runs.get(run.id)
@@ -90,7 +96,7 @@ class DrillLog:
                 continue
             self._stored_runs[run.id] = run
             self._last_write_at = now
-            yield Write(DRILLS + run.id, DRILL_RUN.to_json(run))
+            yield Write(DRILLS_FOLDER + run.id, DRILL_RUN_CODEC.to_json(run))
 
     def _can_delay_write(self, stored_run: DrillRun, run: DrillRun, now: float) -> bool:
         """Return whether the last write is recent, and only the writers' progress has changed."""

@@ -8,38 +8,38 @@ The notifier also asks whether a drill has caused a condition, to distinguish th
 a real failure that happens at the same time.
 """
 
-from holdfast.core.conditions.codes import INFO, Code
-from holdfast.core.conditions.condition import About, Condition
+from holdfast.core.conditions.codes import INFO, ConditionCode
+from holdfast.core.conditions.condition import Condition, SubjectType
 from holdfast.core.conditions.scheduler import of_scheduler
-from holdfast.core.conditions.summary import in_order, of_service
-from holdfast.core.conditions.vitals import UNKNOWN
+from holdfast.core.conditions.summary import of_service, sorted_for_display
+from holdfast.core.conditions.vitals import NO_VITALS
 from holdfast.core.records.drills import DrillRun
 from holdfast.core.view import View
 from holdfast.service.model import Fault
 
 _CODES_ABOUT_DRILLS = (
-    Code.DRILL_RUNNING,
-    Code.DRILL_FAILED,
-    Code.DRILL_LOST_WRITES,
-    Code.DRILL_LATE,
+    ConditionCode.DRILL_RUNNING,
+    ConditionCode.DRILL_FAILED,
+    ConditionCode.DRILL_LOST_WRITES,
+    ConditionCode.DRILL_LATE,
 )
 """The conditions that report on drills themselves."""
 
 _SCHEDULER_CODES_BY_FAULT = {
-    Fault.LOSE_MASTER: (Code.MESOS_DISCONNECTED,),
-    Fault.LOSE_ZOOKEEPER: (Code.MESOS_DISCONNECTED, Code.ZOOKEEPER_LOST),
+    Fault.LOSE_MASTER: (ConditionCode.MESOS_DISCONNECTED,),
+    Fault.LOSE_ZOOKEEPER: (ConditionCode.MESOS_DISCONNECTED, ConditionCode.ZOOKEEPER_LOST),
 }
 """The conditions of the scheduler itself that each kind of fault is expected to cause."""
 
-_SERVICE_WIDE_SUBJECTS = (About.SERVICE, About.POD, About.ENDPOINT)
+_SERVICE_WIDE_SUBJECTS = (SubjectType.SERVICE, SubjectType.POD, SubjectType.ENDPOINT)
 """The subjects that span several pod instances: the service, a pod type, and an endpoint."""
 
 _UNRELATED_CODES = (
-    Code.INTERNAL_ERROR,
-    Code.SECRET_MISSING,
-    Code.RUNTIME_MISSING,
-    Code.RECORDS_OUTDATED,
-    Code.TASKS_UNCONFIRMED,  # Every newly started scheduler has this condition.
+    ConditionCode.INTERNAL_ERROR,
+    ConditionCode.SECRET_MISSING,
+    ConditionCode.RUNTIME_MISSING,
+    ConditionCode.RECORDS_OUTDATED,
+    ConditionCode.TASKS_UNCONFIRMED,  # Every newly started scheduler has this condition.
 )
 """The service-wide conditions that a drill does not cause, unless they name its instances."""
 
@@ -50,9 +50,11 @@ def open_conditions(view: View) -> list[Condition]:
     `view` is a snapshot of the service. Conditions about drills are left out.
     """
     # UNKNOWN stands for the health of the scheduler's process, which a snapshot does not have.
-    scheduler_conditions = of_scheduler([view], view.connected, UNKNOWN)
+    scheduler_conditions = of_scheduler([view], view.connected, NO_VITALS)
     conditions = [*scheduler_conditions, *of_service(view)]
-    return in_order(condition for condition in conditions if _matters_to_drills(condition))
+    return sorted_for_display(
+        condition for condition in conditions if _matters_to_drills(condition)
+    )
 
 
 def _matters_to_drills(condition: Condition) -> bool:
@@ -65,7 +67,7 @@ def _matters_to_drills(condition: Condition) -> bool:
     return condition.code.severity is INFO
 
 
-def belongs(condition: Condition, run: DrillRun) -> bool:
+def is_caused_by_drill(condition: Condition, run: DrillRun) -> bool:
     """Return whether the drill `run` is taken to have caused the condition.
 
     The condition must be one of the drill's service, or of the scheduler.
@@ -76,9 +78,9 @@ def belongs(condition: Condition, run: DrillRun) -> bool:
     if condition.code in _CODES_ABOUT_DRILLS:
         # A failed drill is a real problem, and no part of the exercise.
         return False
-    if condition.instances and subject_kind is not About.ENDPOINT:
+    if condition.instances and subject_kind is not SubjectType.ENDPOINT:
         return set(condition.instances) <= set(run.instances)
-    if subject_kind is About.AGENT:
+    if subject_kind is SubjectType.AGENT:
         return subject_name in run.hosts
     if not run.targets:
         return False

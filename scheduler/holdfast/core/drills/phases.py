@@ -19,7 +19,7 @@ Its field `ordered_at` is the time at which the fault was requested, and `fault_
 which the fault took effect. The kind WATCH causes no fault, and only measures writes.
 """
 
-from holdfast.core.drills import forgiving, kinds, rails
+from holdfast.core.drills import forgiving, kinds, safety_rules
 from holdfast.core.drills.checker import acknowledged_writes, count_writes
 from holdfast.core.drills.clearance import request_clearance
 from holdfast.core.drills.context import DrillContext
@@ -29,7 +29,7 @@ from holdfast.core.drills.reading import ReadBack
 from holdfast.core.drills.verdict import Verdict
 from holdfast.core.instances.activity_table import Activity
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.records.drills import Check, Happening, Phase
+from holdfast.core.records.drills import DrillCheck, DrillPhase, TimelineEntryKind
 from holdfast.service.model import DrillsSpec, Fault, ProbeSpec
 from holdfast_executor.contract import drill
 
@@ -67,9 +67,9 @@ class Drill:
         """Checks notifications, the other instances and pauses of writes during the fault."""
         self.driver = create_driver(context)
         """Causes and undoes the fault."""
-        self._first_read = ReadBack(context, self.probe, Check.PROBE)
+        self._first_read = ReadBack(context, self.probe, DrillCheck.PROBE)
         """The read before the fault, which tests the probe."""
-        self._final_read = ReadBack(context, self.probe, Check.DATA)
+        self._final_read = ReadBack(context, self.probe, DrillCheck.DATA)
         """The read after the recovery, which searches for lost writes."""
         self._first_step_at: float | None = None
         """When this scheduler first stepped the drill."""
@@ -80,18 +80,18 @@ class Drill:
     def blocks_other_stops(self) -> bool:
         """Whether no other pod instance may be stopped on purpose, even if the targets seem up."""
         run = self.context.run
-        if run.phase is Phase.RECOVERING:
+        if run.phase is DrillPhase.RECOVERING:
             # `services` is empty before the first step after a failover.
             return bool(self.context.services and self.driver.why_effects_pending())
         if run.spec.fault in kinds.SCHEDULER_OPERATIONS:
             return False
-        return run.phase in (Phase.FAULT, Phase.UNDOING)
+        return run.phase in (DrillPhase.FAULT, DrillPhase.UNDOING)
 
     @property
     def blocks_volume_growth(self) -> bool:
         """Whether a filled volume is free again, but its last measurement could make it grow."""
         run = self.context.run
-        return run.spec.fault is Fault.FILL_VOLUME and run.phase is Phase.RECOVERING
+        return run.spec.fault is Fault.FILL_VOLUME and run.phase is DrillPhase.RECOVERING
 
     def on_stop_command(self, operator: str) -> str:
         """Carry out `holdfast drill stop`, and return the message for the operator.
@@ -100,14 +100,21 @@ class Drill:
         """
         context = self.context
         run = context.run
-        if run.spec.fault is Fault.WATCH and run.phase is Phase.FAULT:
+        if run.spec.fault is Fault.WATCH and run.phase is DrillPhase.FAULT:
             # This is the normal end of a WATCH, so the drill keeps its verdict.
-            context.enter_phase(Phase.UNDOING)
+            context.enter_phase(DrillPhase.UNDOING)
             return f"{run.name} ends, and reads back what was written"
-        if run.phase is Phase.READING and not run.stopped and context.has_finding(Check.DATA):
+        if (
+            run.phase is DrillPhase.READING
+            and not run.stopped
+            and context.has_finding(DrillCheck.DATA)
+        ):
             return f"{run.name} has its verdict, and ends in a moment"
 
-        self._end_quickly = bool(run.stopped) and run.phase in (Phase.RECOVERING, Phase.READING)
+        self._end_quickly = bool(run.stopped) and run.phase in (
+            DrillPhase.RECOVERING,
+            DrillPhase.READING,
+        )
         context.update_run(cancelled=True)
         context.stop_drill(f"on the order of {operator or 'an operator'}")
         if self._end_quickly:
@@ -126,21 +133,21 @@ class Drill:
                 self._resume_after_failover()
         self._stop_if_service_changed()
         # The drill's report must count only the writes that the final read has searched for.
-        if not context.has_finding(Check.DATA):
+        if not context.has_finding(DrillCheck.DATA):
             self.probe.collect_reports()
 
         step_of_phase = {
-            Phase.STARTING: self._step_starting,
-            Phase.FAULT: self._step_fault,
-            Phase.UNDOING: self._step_undoing,
-            Phase.RECOVERING: self._step_recovering,
-            Phase.READING: self._step_reading,
+            DrillPhase.STARTING: self._step_starting,
+            DrillPhase.FAULT: self._step_fault,
+            DrillPhase.UNDOING: self._step_undoing,
+            DrillPhase.RECOVERING: self._step_recovering,
+            DrillPhase.READING: self._step_reading,
         }
-        while context.run.phase is not Phase.ENDED:
+        while context.run.phase is not DrillPhase.ENDED:
             phase = context.run.phase
-            if phase is not Phase.READING:
+            if phase is not DrillPhase.READING:
                 self.probe.keep_writing()
-            if phase in (Phase.UNDOING, Phase.RECOVERING):
+            if phase in (DrillPhase.UNDOING, DrillPhase.RECOVERING):
                 self.verdict.observe()
             step_of_phase[phase]()
             if context.run.phase is phase:
@@ -153,10 +160,12 @@ class Drill:
         """Continue a previous scheduler's drill, or stop it if its measurements are spoiled."""
         context = self.context
         run = context.run
-        context.add_to_timeline(Happening.SCHEDULER, "another scheduler goes on with the drill")
+        context.add_to_timeline(
+            TimelineEntryKind.SCHEDULER, "another scheduler goes on with the drill"
+        )
         last_activity_at = max(run.observed or 0.0, run.phase_at)
         downtime = context.now - last_activity_at
-        still_writes = run.phase is not Phase.READING
+        still_writes = run.phase is not DrillPhase.READING
         # The probe's writers stop when their lease expires, which would count as a gap in writes.
         if still_writes and downtime > LEASE_SECONDS - RENEW_SECONDS:
             context.stop_drill(
@@ -184,7 +193,7 @@ class Drill:
         elif self.probe.spec is _NO_PROBE:
             self._end_quickly = True
             context.stop_drill("drills were turned off")
-        elif run.phase is Phase.READING:
+        elif run.phase is DrillPhase.READING:
             return  # The changes below do not disturb the final read.
         elif ledger.service.drills is None:
             context.stop_drill("drills were turned off")
@@ -202,7 +211,7 @@ class Drill:
         view = context.view
         if not view.connected:
             return 0.0
-        since = max(context.run.phase_at, self._first_step_at or 0.0, view.link.changed)
+        since = max(context.run.phase_at, self._first_step_at or 0.0, view.mesos_link.changed_at)
         return context.now - since
 
     # -- STARTING -----------------------------------------------------------------------------
@@ -222,7 +231,7 @@ class Drill:
         if context.is_cut_short:
             # No fault was caused, so nothing needs to be undone.
             self.probe.cancel_job()
-            context.enter_phase(Phase.READING)
+            context.enter_phase(DrillPhase.READING)
 
     def _test_probe(self) -> bool:
         """Wait for the first writes, and read them back. Return whether that read is decided."""
@@ -234,13 +243,13 @@ class Drill:
             return self._first_read.step()
         if self._seconds_in_phase() > FIRST_WRITE_SECONDS:
             text = f"before any fault, no write was acknowledged in {FIRST_WRITE_SECONDS:.0f} s"
-            context.fail_check(Check.PROBE, text + self.probe.error_suffix)
+            context.fail_check(DrillCheck.PROBE, text + self.probe.error_suffix)
         return False
 
     def _seconds_since_probe_test(self) -> float:
         """Return the time since the probe passed its test, or since a later failover."""
         findings = self.context.run.findings
-        tested_at = next(finding.at for finding in findings if finding.check is Check.PROBE)
+        tested_at = next(finding.at for finding in findings if finding.check is DrillCheck.PROBE)
         return self.context.now - max(tested_at, self._first_step_at or 0.0)
 
     def _begin_fault(self) -> None:
@@ -252,7 +261,7 @@ class Drill:
             deadline=context.now + seconds if seconds else None,
             before=forgiving.failure_histories(context),
         )
-        context.enter_phase(Phase.FAULT)
+        context.enter_phase(DrillPhase.FAULT)
         self.driver.begin()
 
     # -- FAULT and UNDOING --------------------------------------------------------------------
@@ -264,7 +273,7 @@ class Drill:
             is_fault_over = self.driver.poll()
         self.verdict.observe()
         if is_fault_over or context.is_cut_short or self._is_time_to_undo():
-            context.enter_phase(Phase.UNDOING)
+            context.enter_phase(DrillPhase.UNDOING)
 
     def _is_time_to_undo(self) -> bool:
         """Return whether a lasting fault has reached its deadline, or has shown enough."""
@@ -297,7 +306,7 @@ class Drill:
             return
         if context.run.fault_at is None and not context.is_cut_short:
             context.stop_drill("the time of the fault was over before it began")
-        context.enter_phase(Phase.RECOVERING)
+        context.enter_phase(DrillPhase.RECOVERING)
 
     # -- RECOVERING ---------------------------------------------------------------------------
 
@@ -309,7 +318,7 @@ class Drill:
         if context.is_cut_short or not self.verdict.awaits_notification:
             self.driver.conclude()
             self.verdict.conclude()
-            context.enter_phase(Phase.READING)
+            context.enter_phase(DrillPhase.READING)
 
     def _check_recovery(self) -> bool:
         """Decide the check RECOVERY. Return whether the wait for the recovery is over."""
@@ -320,21 +329,21 @@ class Drill:
             return True
         # The check applies only to a drill that has caused and undone a fault, and was not stopped.
         had_fault = run.fault_at is not None and run.spec.fault is not Fault.WATCH
-        check_applies = had_fault and not run.stopped and not run.is_not_undone
+        check_applies = had_fault and not run.stopped and not run.fault_may_persist
 
         if reason is None:
             context.update_run(well_at=context.now)
             if check_applies:
                 text = "no condition is open, and writes are acknowledged"
-                context.add_to_timeline(Happening.WELL, text)
-                context.pass_check(Check.RECOVERY, "all was well again")
+                context.add_to_timeline(TimelineEntryKind.WELL, text)
+                context.pass_check(DrillCheck.RECOVERY, "all was well again")
             return True
         if self._seconds_in_phase() > run.spec.max_recovery:
             if check_applies:
                 limit = duration(run.spec.max_recovery)
-                context.fail_check(Check.RECOVERY, f"not well again after {limit}: {reason}")
+                context.fail_check(DrillCheck.RECOVERY, f"not well again after {limit}: {reason}")
             return True
-        return self._end_quickly or run.is_not_undone
+        return self._end_quickly or run.fault_may_persist
 
     def _why_not_recovered(self) -> str | None:
         """Return why the service has not recovered, or None if it is healthy and accepts writes."""
@@ -354,12 +363,12 @@ class Drill:
         view = context.view
         if run.spec.fault is Fault.WATCH:
             return None
-        down_names = [name for name in run.instances if name in view.upkeep.down]
+        down_names = [name for name in run.instances if name in view.maintenance.down]
         if down_names:
             if context.conditions:
                 return context.conditions[0].text
             return f"{', '.join(down_names)} is down"
-        if view.link.reconciling:
+        if view.mesos_link.reconciling:
             return "Mesos has not reported all tasks yet"
         if context.conditions and not run.stopped:
             worst = context.conditions[0]
@@ -368,7 +377,7 @@ class Drill:
             return reason
         if run.stopped:
             return None
-        return rails.why_operation_blocks(view, Activity.DRILL_END)
+        return safety_rules.why_operation_blocks(view, Activity.DRILL_END)
 
     # -- READING ------------------------------------------------------------------------------
 
@@ -378,9 +387,11 @@ class Drill:
         if not self._end_quickly and not self._read_back_and_clean(have_writers_ended):
             return
         self.probe.cancel_job()
-        context.update_run(phase=Phase.ENDED, phase_at=context.now, ended_at=context.now, before=())
+        context.update_run(
+            phase=DrillPhase.ENDED, phase_at=context.now, ended_at=context.now, before=()
+        )
         result_text = _RESULT_TEXTS[str(context.run.result)]
-        context.add_to_timeline(Happening.ENDED, f"the drill has {result_text}")
+        context.add_to_timeline(TimelineEntryKind.ENDED, f"the drill has {result_text}")
 
     def _read_back_and_clean(self, have_writers_ended: bool) -> bool:
         """Work on the final read and the clean-up. Return True when both are over."""
@@ -404,5 +415,5 @@ class Drill:
             return False
         if result.failure:
             text = f"what the probe wrote is still there: `clean` failed: {result.failure}"
-            self.context.add_to_timeline(Happening.ENDED, text)
+            self.context.add_to_timeline(TimelineEntryKind.ENDED, text)
         return True

@@ -24,7 +24,7 @@ from holdfast.core.drills.checker import acknowledged_writes
 from holdfast.core.drills.context import DrillContext
 from holdfast.core.drills.targets import running_executor
 from holdfast.core.launch.executor_release import release_of
-from holdfast.core.records.drills import Place, Writer, Writes
+from holdfast.core.records.drills import DrillExecutor, ProbeWriter, WriteRange
 from holdfast.core.records.pods import Pod
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ProbeSpec
@@ -73,7 +73,7 @@ class _RunningJob(NamedTuple):
 
     number: int
     """The job's number within the drill."""
-    executor: Place
+    executor: DrillExecutor
     """The executor that runs the job."""
     began: float
     """When the scheduler created the job."""
@@ -100,7 +100,7 @@ class Probe:
         if writers != context.run.writers:
             context.update_run(writers=writers)
 
-    def _updated_writer(self, writer: Writer) -> Writer:
+    def _updated_writer(self, writer: ProbeWriter) -> ProbeWriter:
         """Return the writer's record with the content of its executor's newest report."""
         channel = self._context.executors
         executor = writer.place
@@ -115,7 +115,7 @@ class Probe:
             # The executor still reports on other jobs. Keep the time at which this writer ended.
             reported_at = writer.heard
         ranges = [
-            Writes(
+            WriteRange(
                 first,
                 last,
                 channel.to_scheduler_time(executor, began),
@@ -133,12 +133,12 @@ class Probe:
             failure=state.failure,
         )
 
-    def _active_writers(self) -> list[Writer]:
+    def _active_writers(self) -> list[ProbeWriter]:
         """Return the writers that have not ended, and whose task is reachable."""
         writers = self._context.run.writers
         return [writer for writer in writers if not writer.ended and self._is_live(writer.place)]
 
-    def _is_live(self, executor: Place) -> bool:
+    def _is_live(self, executor: DrillExecutor) -> bool:
         """Return whether the task beside which the probe runs is neither over nor unreachable."""
         return any(task.live for task in self._context.remaining_tasks(executor))
 
@@ -157,7 +157,7 @@ class Probe:
         for writer in self._active_writers():
             self._start_or_renew(writer, variables)
 
-    def _add_writers(self, active_writers: list[Writer]) -> None:
+    def _add_writers(self, active_writers: list[ProbeWriter]) -> None:
         """Add writers to the record, each in another instance, up to `CONCURRENT_WRITERS`."""
         context = self._context
         busy_instances = {writer.place.instance for writer in active_writers}
@@ -171,15 +171,15 @@ class Probe:
             if self.is_record_full:
                 return
             if context.executors.ensure_clock_known(executor, context.now):
-                writer = Writer(self._next_job_number(), executor)
+                writer = ProbeWriter(self._next_job_number(), executor)
                 context.update_run(writers=(*context.run.writers, writer))
 
-    def _is_restart_pause_over(self, executor: Place) -> bool:
+    def _is_restart_pause_over(self, executor: DrillExecutor) -> bool:
         writers = self._context.run.writers
         report_times = (writer.heard or 0.0 for writer in writers if writer.place == executor)
         return self._context.now - max(report_times, default=0.0) >= WRITER_RESTART_SECONDS
 
-    def _start_or_renew(self, writer: Writer, variables: dict[str, str]) -> None:
+    def _start_or_renew(self, writer: ProbeWriter, variables: dict[str, str]) -> None:
         """Send the writer's job if it is unconfirmed, its lease is old, or a variable changed."""
         context = self._context
         executor = writer.place
@@ -295,7 +295,7 @@ class Probe:
         return self._context.run.jobs
 
     def _send_job(
-        self, number: int, executor: Place, action: str, end_time: float, topic: Hashable
+        self, number: int, executor: DrillExecutor, action: str, end_time: float, topic: Hashable
     ) -> None:
         """Send a job. `end_time` is by the executor's clock. The rate limit is per `topic`."""
         context = self._context
@@ -314,7 +314,7 @@ class Probe:
         )
         context.executors.send(executor, (number, topic), job, context.now)
 
-    def _send_cancel(self, number: int, executor: Place, action: str) -> None:
+    def _send_cancel(self, number: int, executor: DrillExecutor, action: str) -> None:
         context = self._context
         job = drill.Job(context.run.id, number, action, executor.task_ids[0], until=0.0)
         context.executors.send(executor, (number, "end"), job, context.now)
@@ -340,7 +340,7 @@ class Probe:
             "PROBE_ADDRESSES": ",".join(probe_pod_addresses),
         }
 
-    def _usable_executors(self) -> list[Place]:
+    def _usable_executors(self) -> list[DrillExecutor]:
         """Return the executors that can run the probe, with the best choice first.
 
         Two executors that the fault spares come first, then the executors that it hits, then the
@@ -350,7 +350,9 @@ class Probe:
         context = self._context
         view = context.view
         pods = [pod for pod in view.pods.values() if self._can_host_probe(pod)]
-        pods.sort(key=lambda pod: (pod.name in view.upkeep.down, pod.index))  # Serving ones first.
+        pods.sort(
+            key=lambda pod: (pod.name in view.maintenance.down, pod.index)
+        )  # Serving ones first.
 
         spared = []
         hit = []
@@ -375,10 +377,10 @@ class Probe:
         if pod.stopping:
             return False
         # An instance has no position if it was removed from the service's definition.
-        return self._context.ledger.rank(pod.name) is not None
+        return self._context.ledger.position_if_wanted(pod.name) is not None
 
 
-def _join_closest_ranges(ranges: Sequence[Writes]) -> tuple[Writes, ...]:
+def _join_closest_ranges(ranges: Sequence[WriteRange]) -> tuple[WriteRange, ...]:
     """Reduce a writer's ranges to `MAX_RANGES_PER_WRITER` by forgetting its shortest pauses.
 
     Two ranges are joined only if their numbers are consecutive, such as 1-5 and 6-9. So the set of
@@ -391,7 +393,7 @@ def _join_closest_ranges(ranges: Sequence[Writes]) -> tuple[Writes, ...]:
     excess = max(len(ranges) - MAX_RANGES_PER_WRITER, 0)
     indexes_to_join = {index for _, index in sorted(pauses)[:excess]}
 
-    joined: list[Writes] = []
+    joined: list[WriteRange] = []
     for index, writes in enumerate(ranges):
         if index in indexes_to_join:
             joined[-1] = replace(joined[-1], last=writes.last, ended=writes.ended)

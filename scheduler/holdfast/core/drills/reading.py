@@ -20,7 +20,7 @@ from holdfast.core.drills.checker import (
 )
 from holdfast.core.drills.context import DrillContext
 from holdfast.core.drills.probe import JobResult, Probe
-from holdfast.core.records.drills import Check, Writes
+from holdfast.core.records.drills import DrillCheck, WriteRange
 from holdfast_executor.contract import drill
 
 READS_TO_CONFIRM_LOSS = 3
@@ -40,13 +40,13 @@ MAX_STORED_RANGES = 200
 class ReadBack:
     """The series of reads that decides one check, PROBE or DATA."""
 
-    def __init__(self, context: DrillContext, probe: Probe, check: Check) -> None:
+    def __init__(self, context: DrillContext, probe: Probe, check: DrillCheck) -> None:
         self._context = context
         """The drill's record (`run`) and the current time."""
         self._probe = probe
         self._check = check
         """The check that this series decides."""
-        self._expected: list[Writes] | None = None
+        self._expected: list[WriteRange] | None = None
         """The writes that were acknowledged when the current read began. None between reads."""
         self._completed_reads = 0
         """The number of reads that have returned numbers since the check last started over."""
@@ -81,12 +81,14 @@ class ReadBack:
             self._on_read_completed(result, expected)
         return context.has_finding(self._check)
 
-    def _on_read_failed(self, result: JobResult, expected: list[Writes]) -> None:
+    def _on_read_failed(self, result: JobResult, expected: list[WriteRange]) -> None:
         """Count the error, and fail the check if reads have failed for too long."""
         context = self._context
         self._failed_reads += 1
         self._failing_since = self._failing_since or context.now
-        retry_seconds = DATA_RETRY_SECONDS if self._check is Check.DATA else PROBE_RETRY_SECONDS
+        retry_seconds = (
+            DATA_RETRY_SECONDS if self._check is DrillCheck.DATA else PROBE_RETRY_SECONDS
+        )
         if context.now - self._failing_since >= retry_seconds:
             instance = result.instance or "any instance"
             context.fail_check(
@@ -95,7 +97,7 @@ class ReadBack:
                 f" {instance}: {result.failure}",
             )
 
-    def _on_read_completed(self, result: JobResult, expected: list[Writes]) -> None:
+    def _on_read_completed(self, result: JobResult, expected: list[WriteRange]) -> None:
         """Compare the numbers with the expected writes. Decide the check, or await another read."""
         self._completed_reads += 1
         self._failing_since = None
@@ -103,18 +105,18 @@ class ReadBack:
         if missing:
             if self._completed_reads >= READS_TO_CONFIRM_LOSS:
                 self._fail_for_loss(result, expected, missing)
-        elif self._check is Check.DATA:
+        elif self._check is DrillCheck.DATA:
             self._conclude_data_check(result, expected)
         else:
             self._conclude_probe_check(result, expected)
 
     def _fail_for_loss(
-        self, result: JobResult, expected: list[Writes], missing: list[Writes]
+        self, result: JobResult, expected: list[WriteRange], missing: list[WriteRange]
     ) -> None:
         expected_count = count_writes(expected)
         missing_count = count_writes(missing)
         numbers = format_ranges(missing)
-        if self._check is Check.DATA:
+        if self._check is DrillCheck.DATA:
             stored_ranges = tuple(missing[:MAX_STORED_RANGES])
             self._context.update_run(lost=stored_ranges, lost_count=missing_count)
             text = f"{missing_count} of {expected_count} acknowledged writes are lost: {numbers}"
@@ -125,7 +127,7 @@ class ReadBack:
             )
         self._context.fail_check(self._check, text)
 
-    def _conclude_data_check(self, result: JobResult, expected: list[Writes]) -> None:
+    def _conclude_data_check(self, result: JobResult, expected: list[WriteRange]) -> None:
         """Pass the check DATA after a read that has found all expected writes, or start over.
 
         More acknowledgements may have been reported during the read. If the read lacks these
@@ -141,7 +143,7 @@ class ReadBack:
         self._context.update_run(lost=(), lost_count=0)
         self._pass(expected)
 
-    def _conclude_probe_check(self, result: JobResult, expected: list[Writes]) -> None:
+    def _conclude_probe_check(self, result: JobResult, expected: list[WriteRange]) -> None:
         """Pass the check PROBE, unless the read has printed a number that was never written.
 
         A probe that prints arbitrary numbers could never find a loss.
@@ -153,7 +155,7 @@ class ReadBack:
             text = f"`read` prints {number}, which this drill never wrote"
             self._context.fail_check(self._check, text)
 
-    def _pass(self, expected: list[Writes]) -> None:
+    def _pass(self, expected: list[WriteRange]) -> None:
         caveat = ", but the first read lacked some" if self._completed_reads > 1 else ""
         text = f"all {count_writes(expected)} acknowledged writes were read back{caveat}"
         self._context.pass_check(self._check, text)

@@ -18,17 +18,23 @@ from hashlib import sha256
 from typing import NamedTuple
 
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.drills import kinds, rails, schedule
+from holdfast.core import operator_commands as cmd
+from holdfast.core.drills import kinds, safety_rules, schedule
 from holdfast.core.drills.context import DrillContext, DrilledService
 from holdfast.core.drills.log import DrillLog
 from holdfast.core.drills.obstacle import DrillObstacle, ObstacleKind
 from holdfast.core.drills.phases import Drill
-from holdfast.core.drills.prospect import Prospect, prospect
+from holdfast.core.drills.preview import DrillPreview, preview_drill
 from holdfast.core.effects import Effect, Reply
-from holdfast.core.errors import CommandRefused, Conflict, Outcome
-from holdfast.core.records.drill_site import NO_SITE, DrillSite
-from holdfast.core.records.drills import Check, DrillRun, Happening, Phase, open_failures
+from holdfast.core.errors import CommandOutcome, CommandRefused, Conflict
+from holdfast.core.records.drill_site import DEFAULT_DRILL_SITE, DrillSite
+from holdfast.core.records.drills import (
+    DrillCheck,
+    DrillPhase,
+    DrillRun,
+    TimelineEntryKind,
+    open_failures,
+)
 from holdfast.core.records.load import Stored
 from holdfast.core.view import View
 
@@ -67,13 +73,13 @@ class DrillRunner:
         """Returns a unique text, from which the id of a run is derived."""
         self._logs: dict[str, DrillLog] = {}
         """The recent runs, by service name. A service that never used drills has no entry."""
-        self._site = NO_SITE
+        self._site = DEFAULT_DRILL_SITE
         self._drill: Drill | None = None
         """The running drill, if there is one."""
         self._blocked_services: dict[str, frozenset[str]] = {}
         """The services in which the drill blocks other work, each with the pod instances that the
         drill has taken down. An empty set blocks only the automatic growth of volumes."""
-        self._queue: list[ev.DrillEvent | od.DrillCommand] = []
+        self._queue: list[ev.DrillEvent | cmd.DrillCommand] = []
         """The events and commands for the next step."""
         self._view_cache: dict[str, tuple[View, View]] = {}
         """By service name: the core's last view, and the same view with the drills added."""
@@ -98,14 +104,14 @@ class DrillRunner:
         if self._drill is not None and self._drill.context.service_name == service_name:
             self._drill = None
 
-    def refusal(self, command: od.Command) -> str | None:
+    def why_uninstall_refused(self, command: cmd.Command) -> str | None:
         """Return why an uninstall must be refused. None if it may run, or for any other command.
 
         An uninstall deletes the drill's record. If a fault such as a network partition is still in
         effect, nothing would undo the fault or remind the operator of it.
         """
         log = self._logs.get(command.service)
-        if log is None or not isinstance(command, od.UninstallService):
+        if log is None or not isinstance(command, cmd.UninstallService):
             return None
         for run in log.runs:
             needs_undo_command = run.spec.fault in kinds.BY_SHELL_COMMAND and run.undone_at is None
@@ -121,7 +127,7 @@ class DrillRunner:
     # -- Views --------------------------------------------------------------------------------
 
     @property
-    def changing(self) -> Iterable[str]:
+    def services_with_drills(self) -> Iterable[str]:
         """The services for which `with_drills` may change although the core's view has not."""
         return self._logs
 
@@ -130,7 +136,7 @@ class DrillRunner:
         """Facts about the scheduler's process, such as whether a standby could take over."""
         return self._site
 
-    def shown(self, service_name: str, view: View) -> View:
+    def with_drills(self, service_name: str, view: View) -> View:
         """Return the core's view with the service's runs, the `site` and the schedule's state.
 
         The result is the same object as long as none of these has changed.
@@ -145,24 +151,27 @@ class DrillRunner:
             core_view, extended_view = self._view_cache[service_name]
             is_current = (
                 core_view is view
-                and extended_view.drills is runs
+                and extended_view.drill_runs is runs
                 and extended_view.drill_site is self._site
-                and extended_view.drill_wait == wait_reason
+                and extended_view.drill_wait_reason == wait_reason
             )
             if is_current:
                 return extended_view
-        extended_view = replace(view, drills=runs, drill_site=self._site, drill_wait=wait_reason)
+        extended_view = replace(
+            view, drill_runs=runs, drill_site=self._site, drill_wait_reason=wait_reason
+        )
         self._view_cache[service_name] = (view, extended_view)
         return extended_view
 
     def _all_views(self, now: float) -> dict[str, View]:
         return {
-            name: self.shown(name, service.view(now)) for name, service in self._services.items()
+            name: self.with_drills(name, service.view(now))
+            for name, service in self._services.items()
         }
 
     # -- Steps --------------------------------------------------------------------------------
 
-    def take(self, event: ev.DrillEvent | od.DrillCommand) -> None:
+    def enqueue(self, event: ev.DrillEvent | cmd.DrillCommand) -> None:
         """Queue an event or a command for the next `step`."""
         self._queue.append(event)
 
@@ -191,7 +200,7 @@ class DrillRunner:
             context.services_to_step.clear()
             if not context.run.is_running:
                 self._drill = None
-        services_to_step |= self.hold(now)
+        services_to_step |= self.update_blocks(now)
 
         for name in sorted({*self._logs, *effects, *services_to_step}):
             log = self._logs.get(name)
@@ -200,7 +209,7 @@ class DrillRunner:
             if service_effects or name in services_to_step:
                 yield DrillOutput(name, service_effects, needs_step=name in services_to_step)
 
-    def _process_events(self, now: float) -> list[od.DrillCommand]:
+    def _process_events(self, now: float) -> list[cmd.DrillCommand]:
         """Empty the queue: handle its events, and return its commands."""
         queue = self._queue
         self._queue = []
@@ -209,9 +218,9 @@ class DrillRunner:
                 self._site = event.site
         self._refresh_context(now)
 
-        commands: list[od.DrillCommand] = []
+        commands: list[cmd.DrillCommand] = []
         for event in queue:
-            if isinstance(event, od.Command):
+            if isinstance(event, cmd.Command):
                 commands.append(event)
             else:
                 self._on_event(event, now)
@@ -236,12 +245,12 @@ class DrillRunner:
                 drill.context.executors.on_report(executor_id, report, now)
             case ev.FaultCommandEnded() if event.id == run_id:
                 drill.driver.on_shell_command_ended(event)
-            case ev.DrillTold() if event.id == run_id:
+            case ev.DrillNotificationAccepted() if event.id == run_id:
                 drill.verdict.on_notification_accepted(event.route)
             case _:
                 pass
 
-    def _poll_schedules(self, now: float) -> od.RunDrill | None:
+    def _poll_schedules(self, now: float) -> cmd.RunDrill | None:
         """Return the command for a scheduled drill that can begin now, or None."""
         if now < self._next_schedule_poll or self._drill is not None:
             return None
@@ -250,20 +259,20 @@ class DrillRunner:
             drills = service.ledger.service.drills
             if drills is None or drills.schedule is None:
                 continue
-            if service.ledger.deployed is None:
+            if service.ledger.deployed_config_id is None:
                 continue  # The first deployment is not complete.
             log = self._logs.setdefault(name, DrillLog({}))
-            if not schedule.is_due(self.shown(name, service.view(now)), drills.schedule, now):
+            if not schedule.is_due(self.with_drills(name, service.view(now)), drills.schedule, now):
                 log.wait_reason = ""
                 continue
             command_or_reason = schedule.next_drill_or_reason(self._all_views(now), name, now)
-            if isinstance(command_or_reason, od.RunDrill):
+            if isinstance(command_or_reason, cmd.RunDrill):
                 log.wait_reason = ""
                 return command_or_reason
             log.wait_reason = command_or_reason
         return None
 
-    def hold(self, now: float) -> set[str]:
+    def update_blocks(self, now: float) -> set[str]:
         """Block or unblock other work in the services that the running drill hits.
 
         While a drill has taken instances down, their services must stop no other instance on
@@ -284,7 +293,9 @@ class DrillRunner:
         updated = {name for name in (*blocked, *self._blocked_services) if name in self._services}
         blocks_growth = drill is not None and drill.blocks_volume_growth
         for name in updated:
-            self._services[name].core.drills.hold(blocked.get(name, frozenset()), blocks_growth)
+            self._services[name].core.drill_access.block_other_stops(
+                blocked.get(name, frozenset()), blocks_growth
+            )
         self._blocked_services = blocked
         return updated
 
@@ -292,19 +303,21 @@ class DrillRunner:
         """Return the drill's targets and other services' instances on its machines, by service."""
         run = context.run
         views = self._all_views(now)
-        bystanders = rails.bystanders(views, context.service_name, run.spec, run.hosts, run.zone)
+        bystanders = safety_rules.bystanders(
+            views, context.service_name, run.spec, run.hosts, run.zone
+        )
         instances = {name: frozenset(names) for name, names in bystanders.items()}
         instances[context.service_name] = frozenset(run.instances)
         return instances
 
     # -- Commands -----------------------------------------------------------------------------
 
-    def _on_command(self, command: od.DrillCommand, now: float) -> list[Effect]:
+    def _on_command(self, command: cmd.DrillCommand, now: float) -> list[Effect]:
         """Carry out a command. Return its reply, and its entry in the service's journal."""
         try:
-            if isinstance(command, od.RunDrill):
+            if isinstance(command, cmd.RunDrill):
                 reply = self._start_drill(command, now)
-            elif isinstance(command, od.StopDrill):
+            elif isinstance(command, cmd.StopDrill):
                 reply = self._stop_drill(command)
             else:
                 reply = self._dismiss_failures(command)
@@ -314,12 +327,15 @@ class DrillRunner:
                 body["obstacle"] = refusal.kind
             reply = Reply(command.id, refusal.outcome, body)
         ledger = self._services[command.service].ledger
-        return [reply, ledger.journal_command(command.by, command.words(), reply, now)]
+        return [
+            reply,
+            ledger.journal_command(command.by, command.journal_description(), reply, now),
+        ]
 
-    def _start_drill(self, command: od.RunDrill, now: float) -> Reply:
+    def _start_drill(self, command: cmd.RunDrill, now: float) -> Reply:
         """Start a drill, or raise a CommandRefused."""
         service_name = command.service
-        preview = prospect(self._all_views(now), service_name, command)
+        preview = preview_drill(self._all_views(now), service_name, command)
         obstacle = _refusing_obstacle(preview.obstacles)
         if obstacle is not None:
             text = f"{preview.spec.name} was not started: {obstacle.text}"
@@ -330,27 +346,29 @@ class DrillRunner:
         context = DrillContext(service_name, run, inherited=False)
         self._drill = Drill(context, self._services[service_name].ledger.service.drills)
         self._refresh_context(now)
-        context.add_to_timeline(Happening.BEGAN, f"the probe starts; then: {preview.words}")
+        context.add_to_timeline(
+            TimelineEntryKind.BEGAN, f"the probe starts; then: {preview.description}"
+        )
         if preview.obstacles:
             # The first obstacle is UNSAFE: the service would not survive the fault. That is the
             # drill's result, so the drill fails immediately and causes no fault.
             text = f"no fault was caused, because {preview.obstacles[0].text}"
-            context.fail_check(Check.PLACEMENT, text)
-            context.update_run(phase=Phase.ENDED, ended_at=now)
-            context.add_to_timeline(Happening.ENDED, "the drill has FAILED")
+            context.fail_check(DrillCheck.PLACEMENT, text)
+            context.update_run(phase=DrillPhase.ENDED, ended_at=now)
+            context.add_to_timeline(TimelineEntryKind.ENDED, "the drill has FAILED")
         log.put(context.run)
-        body = {"message": f"{run.name} has begun: {preview.words}", "drill": run.id}
-        return Reply(command.id, Outcome.DONE, body)
+        body = {"message": f"{run.name} has begun: {preview.description}", "drill": run.id}
+        return Reply(command.id, CommandOutcome.DONE, body)
 
     def _new_run(
-        self, command: od.RunDrill, preview: Prospect, log: DrillLog, now: float
+        self, command: cmd.RunDrill, preview: DrillPreview, log: DrillLog, now: float
     ) -> DrillRun:
         return DrillRun(
             id=sha256(self._new_id().encode()).hexdigest()[:RUN_ID_LENGTH],
             number=log.runs[-1].number + 1 if log.runs else 1,
             spec=preview.spec,
             by=command.by,
-            words=preview.words,
+            words=preview.description,
             began=now,
             config_id=self._services[command.service].ledger.target_id,
             targets=preview.targets,
@@ -361,29 +379,29 @@ class DrillRunner:
             phase_at=now,
         )
 
-    def _stop_drill(self, command: od.StopDrill) -> Reply:
+    def _stop_drill(self, command: cmd.StopDrill) -> Reply:
         drill = self._drill
         if drill is None or not drill.context.run.is_running:
             body = {"message": "no drill is under way; nothing was changed"}
-            return Reply(command.id, Outcome.UNCHANGED, body)
+            return Reply(command.id, CommandOutcome.UNCHANGED, body)
         context = drill.context
         if context.service_name != command.service:
             raise Conflict(f"the drill under way is one of {context.service_name}. Stop it there")
         message = drill.on_stop_command(command.by)
-        return Reply(command.id, Outcome.DONE, {"message": message, "drill": context.run.id})
+        return Reply(command.id, CommandOutcome.DONE, {"message": message, "drill": context.run.id})
 
-    def _dismiss_failures(self, command: od.DismissDrill) -> Reply:
+    def _dismiss_failures(self, command: cmd.DismissDrill) -> Reply:
         """Mark the failed runs of the named drill, or of all drills, as seen by an operator."""
         log = self._logs.get(command.service, DrillLog({}))
         names = [run.name for run in open_failures(log.runs) if command.target in ("", run.name)]
         if not names:
             body = {"message": "no such failed drill is open; nothing changed"}
-            return Reply(command.id, Outcome.UNCHANGED, body)
+            return Reply(command.id, CommandOutcome.UNCHANGED, body)
         for run in log.runs:
             if run.name in names and run.failures and not run.is_running:
                 log.put(replace(run, seen=True))
         text = f"the failure of {', '.join(dict.fromkeys(names))} is dismissed. Its report is kept"
-        return Reply(command.id, Outcome.DONE, {"message": text})
+        return Reply(command.id, CommandOutcome.DONE, {"message": text})
 
 
 def _refusing_obstacle(obstacles: tuple[DrillObstacle, ...]) -> DrillObstacle | None:

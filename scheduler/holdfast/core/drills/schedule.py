@@ -12,19 +12,19 @@ from datetime import datetime
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from holdfast.core.drills.obstacle import ObstacleKind
-from holdfast.core.drills.prospect import prospect
-from holdfast.core.orders import RunDrill
+from holdfast.core.drills.preview import preview_drill
+from holdfast.core.operator_commands import RunDrill
 from holdfast.core.records.drills import BY_SCHEDULE, open_failures
-from holdfast.core.records.overrides import AFTER_REBUILD, awaits_operator
+from holdfast.core.records.overrides import AFTER_REBUILD_MESSAGE, is_held_after_rebuild
 from holdfast.core.view import View
 from holdfast.service.model import DrillSchedule
 
 
 def is_due(view: View, schedule: DrillSchedule, now: float) -> bool:
     """Return whether the interval has passed since the last drill, scheduled or manual, began."""
-    if not view.drills:
+    if not view.drill_runs:
         return True
-    return now >= view.drills[-1].began + schedule.every
+    return now >= view.drill_runs[-1].began + schedule.every
 
 
 def why_outside_hours(schedule: DrillSchedule, now: float) -> str | None:
@@ -65,9 +65,9 @@ def next_drill_or_reason(
     schedule = view.service.drills.schedule
     assert schedule is not None
     # After the service's records were lost and rebuilt, an operator must review them first.
-    if awaits_operator(view.orders):
-        return AFTER_REBUILD
-    if failed_runs := open_failures(view.drills):
+    if is_held_after_rebuild(view.plan_overrides):
+        return AFTER_REBUILD_MESSAGE
+    if failed_runs := open_failures(view.drill_runs):
         return f"{failed_runs[0].name} has failed, and nobody has dismissed that"
     if reason := why_outside_hours(schedule, now):
         return reason
@@ -75,7 +75,7 @@ def next_drill_or_reason(
     reason = "it has no drills"
     for drill_name in _least_recently_run_first(view, schedule):
         command = RunDrill(drill_name, by=BY_SCHEDULE, service=service_name)
-        obstacles = prospect(views, service_name, command).obstacles
+        obstacles = preview_drill(views, service_name, command).obstacles
         for obstacle in obstacles:
             if obstacle.kind is ObstacleKind.NOT_NOW:
                 return obstacle.text  # The obstacle is temporary, so this drill keeps its turn.
@@ -89,5 +89,5 @@ def next_drill_or_reason(
 
 def _least_recently_run_first(view: View, schedule: DrillSchedule) -> list[str]:
     """Return the names of the scheduled drills. Drills without a recorded run come first."""
-    last_run_position = {run.name: position for position, run in enumerate(view.drills)}
+    last_run_position = {run.name: position for position, run in enumerate(view.drill_runs)}
     return sorted(schedule.drills, key=lambda name: last_run_position.get(name, -1))

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from holdfast.core.drills.kinds import scope_of
-from holdfast.core.records.drills import Place
+from holdfast.core.records.drills import DrillExecutor
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
@@ -49,7 +49,7 @@ class NoTarget(Exception):
 class DrillTargets(NamedTuple):
     """Everything that one drill hits."""
 
-    executors: tuple[Place, ...] = ()
+    executors: tuple[DrillExecutor, ...] = ()
     """The executors of the chosen instances, and of the service's other running instances that go
     down with the same hosts or zone."""
     hosts: tuple[str, ...] = ()
@@ -58,7 +58,7 @@ class DrillTargets(NamedTuple):
     """The zone that is hit, or "" if the drill hits no zone."""
 
 
-def running_executor(view: View, pod: Pod, task_name: str = "") -> Place | None:
+def running_executor(view: View, pod: Pod, task_name: str = "") -> DrillExecutor | None:
     """Return the instance's executor with the ids of its running servers, or None if none runs.
 
     A server is a task with the goal RUNNING that is not paused. If `task_name` is given, only that
@@ -70,13 +70,13 @@ def running_executor(view: View, pod: Pod, task_name: str = "") -> Place | None:
             continue
         if task_name and task.name != task_name:
             continue
-        task_spec = view.launched_as(pod, task).task(task.name)
+        task_spec = view.spec_at_launch(pod, task).task(task.name)
         if task_spec.goal is Goal.RUNNING:
             task_ids.append(task.id)
     reservation = pod.reservation
     if not task_ids or reservation is None or pod.executor_id is None:
         return None
-    return Place(
+    return DrillExecutor(
         pod.name, reservation.hostname, reservation.agent_id, pod.executor_id, tuple(task_ids)
     )
 
@@ -96,7 +96,7 @@ def leader_names(view: View, pod_type: str) -> list[str] | None:
         return None
     leaders: list[str] = []
     for endpoint_name in endpoint_names:
-        role = view.roles.get(endpoint_name)
+        role = view.endpoint_roles.get(endpoint_name)
         if role is not None and role.leader and role.leader not in leaders:
             leaders.append(role.leader)
     return leaders
@@ -178,7 +178,7 @@ def _candidates(view: View, spec: DrillSpec) -> list[Pod]:
         raise NoTarget(f"no instance of {spec.pod} has an agent", is_temporary=True)
 
     last_hit_by_run: dict[str, int] = {}
-    for position, run in enumerate(view.drills):
+    for position, run in enumerate(view.drill_runs):
         for name in run.instances:
             last_hit_by_run[name] = position
     pods.sort(key=lambda pod: (last_hit_by_run.get(pod.name, -1), pod.index))

@@ -15,13 +15,13 @@ A drill of the kind WATCH causes no fault, and has none of these checks.
 """
 
 from holdfast.core.conditions.codes import ERROR, INFO
-from holdfast.core.conditions.condition import About
+from holdfast.core.conditions.condition import SubjectType
 from holdfast.core.drills import kinds
-from holdfast.core.drills.checker import gaps_of
+from holdfast.core.drills.checker import gaps_since_fault
 from holdfast.core.drills.context import DrillContext
-from holdfast.core.drills.open_conditions import belongs
+from holdfast.core.drills.open_conditions import is_caused_by_drill
 from holdfast.core.drills.probe import Probe
-from holdfast.core.records.drills import Check, Happening, Phase
+from holdfast.core.records.drills import DrillCheck, DrillPhase, TimelineEntryKind
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.service.model import Fault
@@ -74,14 +74,14 @@ class Verdict:
         run = context.run  # The record as it is before the decisions below.
         if run.fault_at is None or run.spec.fault is Fault.WATCH:
             return
-        context.pass_check(Check.FAULT, "the fault took effect")
+        context.pass_check(DrillCheck.FAULT, "the fault took effect")
 
         if run.expects_failure and run.noticed_at is None and not context.is_cut_short:
             # `inherited` means that another scheduler has requested the fault.
             if context.inherited and run.spec.fault is not Fault.LOSE_MASTER:
                 context.stop_drill("the scheduler changed, and the next one has not seen the fault")
             else:
-                context.fail_check(Check.NOTICED, _UNNOTICED_MESSAGE)
+                context.fail_check(DrillCheck.NOTICED, _UNNOTICED_MESSAGE)
         if run.stopped:
             return
 
@@ -90,19 +90,21 @@ class Verdict:
             self._fail_gap_check(longest_gap)
         else:
             text = f"writes {self._gap_verb()} for at most {longest_gap:.1f} s"
-            context.pass_check(Check.GAP, text)
-        context.pass_check(Check.OTHERS, "no other instance went down")
+            context.pass_check(DrillCheck.GAP, text)
+        context.pass_check(DrillCheck.OTHERS, "no other instance went down")
 
     def _record_leader_changes(self) -> None:
         """Add an entry to the drill's timeline when an endpoint gets another leader."""
-        for endpoint, role in self._context.view.roles.items():
+        for endpoint, role in self._context.view.endpoint_roles.items():
             if not role.leader:
                 continue
             previous_leader = self._leader_by_endpoint.get(endpoint)
             self._leader_by_endpoint[endpoint] = role.leader
             if previous_leader is not None and previous_leader != role.leader:
                 suffix = "" if endpoint == "leader" else f" {endpoint}"
-                self._context.add_to_timeline(Happening.LEADER, f"{role.leader} leads{suffix}")
+                self._context.add_to_timeline(
+                    TimelineEntryKind.LEADER, f"{role.leader} leads{suffix}"
+                )
 
     # -- NOTICED ------------------------------------------------------------------------------
 
@@ -115,7 +117,7 @@ class Verdict:
         caused_by_drill = (
             condition
             for condition in context.conditions
-            if condition.severity > INFO and belongs(condition, run)
+            if condition.severity > INFO and is_caused_by_drill(condition, run)
         )
         condition = next(caused_by_drill, None)
         if condition is None:
@@ -124,8 +126,8 @@ class Verdict:
             context.stop_drill(f"{reason}, so the freeze was not tested")
             return
         context.update_run(noticed_at=context.now)
-        context.add_to_timeline(Happening.NOTICED, f"{condition.code}: {condition.text}")
-        context.pass_check(Check.NOTICED, f"the condition {condition.code} showed it")
+        context.add_to_timeline(TimelineEntryKind.NOTICED, f"{condition.code}: {condition.text}")
+        context.pass_check(DrillCheck.NOTICED, f"the condition {condition.code} showed it")
 
     def _why_freeze_untested(self) -> str | None:
         """Return how a frozen task has ended for an unrelated reason, or None if no task has.
@@ -145,7 +147,7 @@ class Verdict:
             if pod is None:
                 continue
             for task in pod.tasks:
-                failure = task.failed
+                failure = task.last_failure
                 if failure is None or failure.at < fault_requested_at:
                     continue
                 killed_by_drill = has_reboot and failure.at >= reboot_at
@@ -159,7 +161,7 @@ class Verdict:
     def is_notification_settled(self) -> bool:
         """Whether the drill need not wait any longer for a condition or a notification."""
         context = self._context
-        if not context.run.expects_failure or context.has_finding(Check.TOLD):
+        if not context.run.expects_failure or context.has_finding(DrillCheck.TOLD):
             return True
         if context.run.noticed_at is None or self._requires_notification:
             return False
@@ -177,8 +179,8 @@ class Verdict:
         if context.run.told_at is None and context.run.ordered_at is not None:
             context.update_run(told_at=context.now)
             text = f"the route {route} has accepted a notification"
-            context.add_to_timeline(Happening.TOLD, text)
-            context.pass_check(Check.TOLD, f"the route {route} was told")
+            context.add_to_timeline(TimelineEntryKind.TOLD, text)
+            context.pass_check(DrillCheck.TOLD, f"the route {route} was told")
 
     def _check_notification(self) -> None:
         """Fail the check TOLD if a required notification has no route, or is overdue."""
@@ -187,18 +189,18 @@ class Verdict:
             return
         if not self._has_notify_route():
             context.fail_check(
-                Check.TOLD,
+                DrillCheck.TOLD,
                 "nobody would have been told: no route of --notify gets failures of"
                 f" {context.service_name}",
             )
             return
-        if not self._is_notification_overdue() or context.has_finding(Check.TOLD):
+        if not self._is_notification_overdue() or context.has_finding(DrillCheck.TOLD):
             return
         if context.inherited:
             context.stop_drill("the scheduler changed, and does not know whether anybody was told")
             return
         context.fail_check(
-            Check.TOLD,
+            DrillCheck.TOLD,
             "nobody was told: no receiver accepted a notification in"
             f" {NOTIFICATION_SECONDS:.0f} s. `holdfast notify test` tries the routes",
         )
@@ -223,13 +225,17 @@ class Verdict:
             return
         for condition in context.conditions:
             subject = condition.subject
-            is_about_down_instance = subject.about is About.INSTANCE and subject.name in down_names
+            is_about_down_instance = (
+                subject.about is SubjectType.INSTANCE and subject.name in down_names
+            )
             if is_about_down_instance and condition.severity >= ERROR:
-                context.fail_check(Check.OTHERS, f"another instance went down: {condition.text}")
+                context.fail_check(
+                    DrillCheck.OTHERS, f"another instance went down: {condition.text}"
+                )
                 return
         # A move or a replacement may restart other instances as a part of its normal work.
         may_restart_peers = run.spec.fault in (*kinds.SCHEDULER_OPERATIONS, Fault.LOSE_DISK)
-        if run.phase is Phase.FAULT and not may_restart_peers:
+        if run.phase is DrillPhase.FAULT and not may_restart_peers:
             context.stop_drill(f"{', '.join(sorted(down_names))} was stopped for another reason")
 
     def _other_instances_down(self) -> list[str]:
@@ -238,14 +244,14 @@ class Verdict:
         view = context.view
         down_names = [
             name
-            for name, serves_again in view.upkeep.down.items()
+            for name, serves_again in view.maintenance.down.items()
             if not serves_again and name not in context.run.instances
         ]
-        if context.now - view.link.changed >= REREGISTER_SECONDS:
+        if context.now - view.mesos_link.changed_at >= REREGISTER_SECONDS:
             return down_names
         unreachable_names = {
             name
-            for name, decision in view.verdicts.items()
+            for name, decision in view.recovery_decisions.items()
             if decision.cause is FailureCause.UNREACHABLE
         }
         return [name for name in down_names if name not in unreachable_names]
@@ -272,15 +278,17 @@ class Verdict:
         run = self._context.run
         counts_from = 0.0
         if run.only_copy:
-            if run.phase in (Phase.FAULT, Phase.UNDOING):
+            if run.phase in (DrillPhase.FAULT, DrillPhase.UNDOING):
                 return 0.0
             counts_from = run.undone_at or 0.0
-        return max((gap.ended - max(gap.began, counts_from) for gap in gaps_of(run)), default=0.0)
+        return max(
+            (gap.ended - max(gap.began, counts_from) for gap in gaps_since_fault(run)), default=0.0
+        )
 
     def _fail_gap_check(self, gap_seconds: float) -> None:
         limit = self._context.run.spec.max_gap
         text = f"writes {self._gap_verb()} for {gap_seconds:.1f} s, and max-gap is {limit} s"
-        self._context.fail_check(Check.GAP, text + self._probe.error_suffix)
+        self._context.fail_check(DrillCheck.GAP, text + self._probe.error_suffix)
 
     def _gap_verb(self) -> str:
         """Return the wording for a message, which says what `_longest_gap` has measured."""

@@ -16,7 +16,7 @@ from enum import Enum, auto
 from math import inf
 from typing import NamedTuple
 
-from holdfast.core.evidence.volumes import SILENT_SECONDS
+from holdfast.core.evidence.volumes import STALE_RESULT_SECONDS
 from holdfast.service.model import HealthCheckSpec
 from holdfast_executor.contract.report import EVERY_SECONDS, NOTE, CheckState, without_notes
 
@@ -33,7 +33,7 @@ This is only a safeguard: an executor sends fewer characters, and says what it h
 """
 
 
-class Health(Enum):
+class HealthCheckState(Enum):
     """The state of a task's health check, according to the task's status updates."""
 
     NOT_PASSED = auto()
@@ -44,7 +44,9 @@ class Health(Enum):
     """The check has passed earlier, but the last result was a failure."""
 
 
-def health_after_status(previous: Health | None, healthy: bool | None) -> Health:
+def health_after_status(
+    previous: HealthCheckState | None, healthy: bool | None
+) -> HealthCheckState:
     """Return the state of the health check after a status update.
 
     `healthy` is that field of the update; None means that the update has no result. Executors of
@@ -52,10 +54,10 @@ def health_after_status(previous: Health | None, healthy: bool | None) -> Health
     reconciliation. A failure within the grace period does not count as a result.
     """
     if healthy:
-        return Health.PASSES
-    if previous is None or previous is Health.NOT_PASSED:
-        return Health.NOT_PASSED
-    return previous if healthy is None else Health.FAILS_AGAIN
+        return HealthCheckState.PASSES
+    if previous is None or previous is HealthCheckState.NOT_PASSED:
+        return HealthCheckState.NOT_PASSED
+    return previous if healthy is None else HealthCheckState.FAILS_AGAIN
 
 
 def first_pass_due(check: HealthCheckSpec, started_at: float) -> float:
@@ -63,7 +65,7 @@ def first_pass_due(check: HealthCheckSpec, started_at: float) -> float:
     return started_at + check.delay + check.grace_period + check.interval + check.timeout
 
 
-class Failing(NamedTuple):
+class FailingCheck(NamedTuple):
     """The failure of one check."""
 
     since: float
@@ -83,10 +85,10 @@ class Failing(NamedTuple):
 class CheckReport(NamedTuple):
     """A summary of the last report about a task's checks: how fresh their results are."""
 
-    last: float
+    last_result_at: float
     """When the check that is refused or overdue had its last result. If all checks deliver their
     results on time, this is the time of the report."""
-    heard: float
+    reported_at: float
     """When the report arrived."""
     expires: float
     """When the results become too old to rely on."""
@@ -105,7 +107,7 @@ def summarize_report(states: Mapping[str, CheckState], now: float) -> CheckRepor
     # `due` is the number of seconds until the next result, and is negative if that result is late.
     next_due = min(states.values(), key=lambda state: state.due)
     if next_due.due < 0:
-        expires = now + next_due.due + SILENT_SECONDS - EVERY_SECONDS
+        expires = now + next_due.due + STALE_RESULT_SECONDS - EVERY_SECONDS
         return CheckReport(now - next_due.ago, now, expires)
 
     notes = []
@@ -113,12 +115,12 @@ def summarize_report(states: Mapping[str, CheckState], now: float) -> CheckRepor
         for line in state.warnings[:LONGEST_WARNINGS].splitlines():
             if line.startswith(NOTE):
                 notes.append(line.removeprefix(NOTE))
-    return CheckReport(now, now, now + SILENT_SECONDS, notes=tuple(notes))
+    return CheckReport(now, now, now + STALE_RESULT_SECONDS, notes=tuple(notes))
 
 
 def failing_after_report(
-    previous: Mapping[str, Failing], states: Mapping[str, CheckState], now: float
-) -> dict[str, Failing]:
+    previous: Mapping[str, FailingCheck], states: Mapping[str, CheckState], now: float
+) -> dict[str, FailingCheck]:
     """Return the failing checks of a task after a report. All mappings are by kind of check.
 
     A reported failure counts immediately, because the executor has waited long enough. The earlier
@@ -132,11 +134,11 @@ def failing_after_report(
         since = now - state.failing_for
         if kind in previous and previous[kind].counts(now):
             since = min(previous[kind].since, since)
-        failing[kind] = Failing(since, state.output)
+        failing[kind] = FailingCheck(since, state.output)
     return failing
 
 
-class Warned(NamedTuple):
+class CheckWarnings(NamedTuple):
     """The warnings that the checks of one task have printed."""
 
     since: float
@@ -145,9 +147,9 @@ class Warned(NamedTuple):
     """The warnings of the last run, without duplicates."""
 
 
-def warned_by(
-    previous: Warned | None, states: Mapping[str, CheckState], now: float
-) -> Warned | None:
+def warnings_after_report(
+    previous: CheckWarnings | None, states: Mapping[str, CheckState], now: float
+) -> CheckWarnings | None:
     """Return the warnings of a task after a report; None if no check warns."""
     warning_states = [state for state in states.values() if without_notes(state.warnings)]
     if not warning_states:
@@ -158,12 +160,12 @@ def warned_by(
     lines: list[str] = []
     for state in warning_states:
         lines += without_notes(state.warnings[:LONGEST_WARNINGS])
-    return Warned(since, tuple(dict.fromkeys(lines)))
+    return CheckWarnings(since, tuple(dict.fromkeys(lines)))
 
 
 def failing_after_status(
-    previous: Failing | None, passed: bool, output: str, now: float, counts_at_once: bool
-) -> Failing | None:
+    previous: FailingCheck | None, passed: bool, output: str, now: float, counts_at_once: bool
+) -> FailingCheck | None:
     """Return the failure of one check after a status update; None if the check does not fail.
 
     An executor sends an update only when the result changes. So the returned value has the times at
@@ -179,5 +181,5 @@ def failing_after_status(
         return previous._replace(ends=min(previous.ends, now + ENDS_AFTER_SECONDS))
     if previous is None:
         counts_from = now if counts_at_once else now + COUNTS_AFTER_SECONDS
-        return Failing(now, output, counts_from)
+        return FailingCheck(now, output, counts_from)
     return previous._replace(output=output or previous.output, ends=inf)

@@ -32,7 +32,7 @@ _POINT = struct.Struct("<Iff")
 """The packed form of a point: the time in seconds as an integer, the used MB and the free MB."""
 
 
-class Point(NamedTuple):
+class UsagePoint(NamedTuple):
     """One measurement of a volume."""
 
     at: float
@@ -43,21 +43,21 @@ class Point(NamedTuple):
     """The MB that were free on the volume's file system."""
 
 
-class History(NamedTuple):
+class UsageHistory(NamedTuple):
     """The measurements of one volume, about one in STEP_SECONDS, and always the newest one."""
 
     packed: bytes = b""
     """The points in the form `_POINT`, the oldest first. They take less than 1 KB."""
 
-    def points(self) -> list[Point]:
+    def points(self) -> list[UsagePoint]:
         """Return the points, the oldest first."""
-        return [Point(*numbers) for numbers in _POINT.iter_unpack(self.packed)]
+        return [UsagePoint(*numbers) for numbers in _POINT.iter_unpack(self.packed)]
 
-    def uses(self) -> Iterator[tuple[int, float]]:
+    def used_mb_over_time(self) -> Iterator[tuple[int, float]]:
         """Yield the time and the used MB of each point, the oldest first."""
         return ((at, round(used, 2)) for at, used, _ in _POINT.iter_unpack(self.packed))
 
-    def with_point(self, point: Point) -> "History":
+    def with_point(self, point: UsagePoint) -> "UsageHistory":
         """Return the history with this point as the newest, and without the expired points.
 
         A point that is not at least one second later than the newest point is ignored.
@@ -71,7 +71,7 @@ class History(NamedTuple):
             packed = packed[:-point_size]  # this point was kept only because it was the newest
         while packed and _POINT.unpack_from(packed)[0] < point.at - KEPT_SECONDS:
             packed = packed[point_size:]
-        return History(packed + _POINT.pack(max(0, int(point.at)), point.used, point.free))
+        return UsageHistory(packed + _POINT.pack(max(0, int(point.at)), point.used, point.free))
 
 
 class GrowthRate(NamedTuple):

@@ -14,11 +14,11 @@ from enum import Enum, auto
 from math import inf
 from typing import NamedTuple
 
-from holdfast.core.evidence.history import History, Point, growth_rate
+from holdfast.core.evidence.history import UsageHistory, UsagePoint, growth_rate
 from holdfast_executor.contract.report import EVERY_SECONDS
 from holdfast_executor.contract.volume_use import NO_SPACE, VolumeState, VolumeUse
 
-SILENT_SECONDS = 300.0
+STALE_RESULT_SECONDS = 300.0
 """A result that should be renewed once a minute is too old after this many seconds."""
 
 OLD_EXECUTOR_SECONDS = 3600.0
@@ -79,7 +79,7 @@ NOT_FULL_WITHIN_SECONDS = 24 * 3600.0
 """A predicted shortage ends when the space will last for this time."""
 
 
-class Short(Enum):
+class VolumeShortage(Enum):
     """The kinds of shortage of a volume."""
 
     SIZE = auto()
@@ -96,7 +96,7 @@ class Short(Enum):
     """At the present growth rate, the file system will soon be full."""
 
 
-class Fault(NamedTuple):
+class FileSystemFault(NamedTuple):
     """A fault of a volume's file system, as the executor reports it."""
 
     kind: str
@@ -108,19 +108,19 @@ class Fault(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Measured:
+class VolumeMeasurement:
     """The state of a volume according to its executor. Times are seconds since the epoch.
 
     The last `VolumeUse`, with the size of the volume's files, is kept in `ledger.observed`.
     """
 
-    heard: float = 0.0
+    reported_at: float = 0.0
     """When the last report arrived."""
-    probed: float = 0.0
+    probed_at: float = 0.0
     """When the file system last answered a probe."""
     probe_expires: float = inf
     """When that probe becomes too old to rely on."""
-    counted: float | None = None
+    counted_at: float | None = None
     """When the executor last counted the files; None if it never has."""
     count_expires: float = inf
     """When that count becomes too old to rely on."""
@@ -134,86 +134,88 @@ class Measured:
     """The number of free inodes."""
     deleted: float = 0.0
     """The MB of the volume's use that belong to deleted files which a process still has open."""
-    fault: Fault | None = None
+    fault: FileSystemFault | None = None
     """The present fault of the file system, if any."""
     epoch: int = 0
     """The epoch with which a replicated volume is mounted. A later attachment has a higher one."""
-    hangs: float | None = None
+    hangs_since: float | None = None
     """Since when a write to a replicated volume hangs; None if no write hangs."""
     is_empty: bool = False
     """Whether the last probe found no entry in the volume's directory."""
     stamp_error: str = ""
     """Why the executor could not write the stamp that identifies the volume; "" if it could."""
-    history: History = field(default_factory=History)
+    history: UsageHistory = field(default_factory=UsageHistory)
     """The used and the free space over the last hours."""
-    short: Mapping[Short, float] = field(default_factory=dict)
+    shortages: Mapping[VolumeShortage, float] = field(default_factory=dict)
     """The present shortages, each with the time at which it began."""
-    rates: Mapping[Short, float] = field(default_factory=dict)
+    growth_rates: Mapping[VolumeShortage, float] = field(default_factory=dict)
     """The predicted shortages among them, each with the growth rate in MB per second."""
 
     @property
     def next_report(self) -> float:
         """When the executor should report again."""
-        return self.heard + EVERY_SECONDS
+        return self.reported_at + EVERY_SECONDS
 
 
-def measured_after(
-    before: Measured | None,
+def measurement_after_report(
+    before: VolumeMeasurement | None,
     size_mb: float,
     use: VolumeUse | None,
     state: VolumeState | None,
     now: float,
-) -> Measured:
+) -> VolumeMeasurement:
     """Return the state of a volume of `size_mb` after a report. `before` is the previous state.
 
     `use` is the result of the count, and `state` the result of the probe. Either may be missing
     from the report. An executor up to release 0.4.0 sends only `use`.
     """
-    measurement = before or Measured()
+    measurement = before or VolumeMeasurement()
     if state is not None:
         measurement = _with_times_and_flags(measurement, state, now)
         measurement = _with_file_system_state(measurement, state, now)
     else:
-        pause = now - before.heard if before else 0.0
+        pause = now - before.reported_at if before else 0.0
         measurement = replace(
             measurement,
-            heard=now,
-            probed=now,
+            reported_at=now,
+            probed_at=now,
             probe_expires=now + max(OLD_EXECUTOR_SECONDS, _OLD_EXECUTOR_PAUSES * pause),
-            counted=now,
+            counted_at=now,
             count_expires=inf,
         )
     if use is not None:
-        point = Point(measurement.counted or now, use.used, use.free)
+        point = UsagePoint(measurement.counted_at or now, use.used, use.free)
         history = measurement.history.with_point(point)
         measurement = replace(measurement, disk=use.disk, free=use.free, history=history)
 
     used_mb = use.used if use else _last_used_mb(measurement)
     growth_rates = dict(_predicted_shortages(measurement, size_mb, used_mb))
-    kinds = [*shortages(measurement, size_mb, used_mb), *growth_rates]
-    short_since = {kind: measurement.short.get(kind, now) for kind in kinds}
-    return replace(measurement, short=short_since, rates=growth_rates)
+    kinds = [*current_shortages(measurement, size_mb, used_mb), *growth_rates]
+    short_since = {kind: measurement.shortages.get(kind, now) for kind in kinds}
+    return replace(measurement, shortages=short_since, growth_rates=growth_rates)
 
 
-def shortages(measurement: Measured, size_mb: float, used_mb: float) -> Iterator[Short]:
+def current_shortages(
+    measurement: VolumeMeasurement, size_mb: float, used_mb: float
+) -> Iterator[VolumeShortage]:
     """Yield the shortages that a volume of `size_mb` has now, without the predicted ones."""
-    previous = measurement.short
-    if SIZE_USED.reached(used_mb / size_mb, Short.SIZE in previous):
-        yield Short.SIZE
+    previous = measurement.shortages
+    if SIZE_USED.reached(used_mb / size_mb, VolumeShortage.SIZE in previous):
+        yield VolumeShortage.SIZE
     if measurement.disk:
         disk_share = 1 - measurement.free / measurement.disk
-        if DISK_USED.reached(disk_share, Short.DISK in previous):
-            yield Short.DISK
+        if DISK_USED.reached(disk_share, VolumeShortage.DISK in previous):
+            yield VolumeShortage.DISK
     inode_share = 1 - measurement.inodes_free / measurement.inodes if measurement.inodes else 0.0
-    if INODES_USED.reached(inode_share, Short.INODES in previous):
-        yield Short.INODES
+    if INODES_USED.reached(inode_share, VolumeShortage.INODES in previous):
+        yield VolumeShortage.INODES
     if _is_full(measurement):
-        yield Short.FULL
+        yield VolumeShortage.FULL
 
 
-def _is_full(measurement: Measured) -> bool:
+def _is_full(measurement: VolumeMeasurement) -> bool:
     """Return whether the file system lacks space or inodes, or has refused a write as full."""
-    was_full = Short.FULL in measurement.short
+    was_full = VolumeShortage.FULL in measurement.shortages
     needed_mb = min(ENOUGH_MB if was_full else LEAST_MB, measurement.disk / _SMALL_DISK_PARTS)
     if measurement.disk and measurement.free < needed_mb:
         return True
@@ -223,33 +225,37 @@ def _is_full(measurement: Measured) -> bool:
     return measurement.fault is not None and measurement.fault.kind == NO_SPACE
 
 
-def _with_times_and_flags(measurement: Measured, state: VolumeState, now: float) -> Measured:
+def _with_times_and_flags(
+    measurement: VolumeMeasurement, state: VolumeState, now: float
+) -> VolumeMeasurement:
     """Return the measurement with the fields that each report has.
 
     A report gives times relative to itself, because the clocks of the machines may differ.
     """
     probed_at = now - state.probed_ago
-    counted_at = measurement.counted
+    counted_at = measurement.counted_at
     if state.counted_ago is not None:
         reported_count_time = now - state.counted_ago
         if abs(reported_count_time - (counted_at or 0.0)) >= _SAME_COUNT_SECONDS:
             counted_at = reported_count_time
     return replace(
         measurement,
-        heard=now,
-        probed=probed_at,
-        probe_expires=probed_at + SILENT_SECONDS,
-        counted=counted_at,
-        count_expires=now + state.count_due + SILENT_SECONDS,
+        reported_at=now,
+        probed_at=probed_at,
+        probe_expires=probed_at + STALE_RESULT_SECONDS,
+        counted_at=counted_at,
+        count_expires=now + state.count_due + STALE_RESULT_SECONDS,
         deleted=state.deleted,
         is_empty=bool(state.disk) and not (state.has_files or state.fault),
         stamp_error=state.stamp_error,
         epoch=state.epoch,
-        hangs=now - state.hangs_for if state.hangs_for > 0 else None,
+        hangs_since=now - state.hangs_for if state.hangs_for > 0 else None,
     )
 
 
-def _with_file_system_state(measurement: Measured, state: VolumeState, now: float) -> Measured:
+def _with_file_system_state(
+    measurement: VolumeMeasurement, state: VolumeState, now: float
+) -> VolumeMeasurement:
     """Return the measurement with the space, the inodes and the fault of the file system.
 
     If the file system has not answered this executor yet, the previous values stay.
@@ -268,31 +274,31 @@ def _with_file_system_state(measurement: Measured, state: VolumeState, now: floa
     since = now - state.fault_for
     if measurement.fault is not None and measurement.fault.kind == state.fault:
         since = measurement.fault.since
-    return replace(measurement, fault=Fault(state.fault, since, state.error))
+    return replace(measurement, fault=FileSystemFault(state.fault, since, state.error))
 
 
-def _last_used_mb(measurement: Measured) -> float:
+def _last_used_mb(measurement: VolumeMeasurement) -> float:
     points = measurement.history.points()
     return points[-1].used if points else 0.0
 
 
 def _predicted_shortages(
-    measurement: Measured, size_mb: float, used_mb: float
-) -> Iterator[tuple[Short, float]]:
+    measurement: VolumeMeasurement, size_mb: float, used_mb: float
+) -> Iterator[tuple[VolumeShortage, float]]:
     """Yield each shortage that comes soon at the present growth, with the rate in MB per second.
 
     A prediction begins only if the use grew fast enough during the entire period (the lowest rate).
     It then lasts while the median rate is fast enough.
     """
     for kind, taken_mb, total_mb in (
-        (Short.SIZE_SOON, used_mb, size_mb),
-        (Short.DISK_SOON, measurement.disk - measurement.free, measurement.disk),
+        (VolumeShortage.SIZE_SOON, used_mb, size_mb),
+        (VolumeShortage.DISK_SOON, measurement.disk - measurement.free, measurement.disk),
     ):
-        was_short = kind in measurement.short
+        was_short = kind in measurement.shortages
         if not total_mb or not TREND_USED.reached(taken_mb / total_mb, was_short):
             continue
         points = measurement.history.points()
-        if kind is Short.SIZE_SOON:
+        if kind is VolumeShortage.SIZE_SOON:
             rate = growth_rate([(point.at, point.used) for point in points])
         else:  # the use of the file system grows as fast as its free space shrinks
             rate = growth_rate([(point.at, -point.free) for point in points])

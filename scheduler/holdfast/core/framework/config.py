@@ -34,7 +34,7 @@ class Framework:
     allowed_commands: frozenset[str] = frozenset()
     """The digests of the shell commands that definitions may run on the scheduler's machine, from
     `--allow-command`."""
-    records: str = ""
+    records_repository: str = ""
     """The name of the backup repository for copies of the scheduler's records; "" for none."""
     runtimes: tuple[str, ...] = ()
     """The runtimes that the scheduler serves for download, each as NAME-VERSION."""
@@ -42,9 +42,9 @@ class Framework:
     @property
     def policy(self) -> Policy:
         """The rules that a definition must meet to be accepted."""
-        return Policy(self.task_users, self.allowed_commands, records=self.records)
+        return Policy(self.task_users, self.allowed_commands, records=self.records_repository)
 
-    def service(self, hosted: Hosted, in_use: bool = False) -> ServiceSpec:
+    def parse_hosted_service(self, hosted: Hosted, in_use: bool = False) -> ServiceSpec:
         """Parse the svc.yml of a service in a framework of many services. Raises ServiceError.
 
         `hosted` has the text of the file. `in_use` is True if the file was accepted earlier. Tasks

@@ -10,11 +10,11 @@ from collections.abc import Iterable, Sequence
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as cmd
 from holdfast.core.drills.runner import DrillRunner
-from holdfast.core.errors import Outcome
-from holdfast.core.framework.asking_for_all import ImplicitReconciliation
+from holdfast.core.errors import CommandOutcome
 from holdfast.core.framework.guard import why_command_harms_others
+from holdfast.core.framework.implicit_reconciliation import ImplicitReconciliation
 from holdfast.core.framework.inboxes import Inboxes
 from holdfast.core.framework.outbox import FrameworkOutbox
 from holdfast.core.framework.record_checks import RecordChecks
@@ -79,12 +79,12 @@ class CoreRunner:
         """Forget a service that has been uninstalled."""
         self._services.remove(name)
         self._inboxes.forget(name)
-        self._echo.caught_up(name)
+        self._echo.on_caught_up(name)
         self._implicit_reconciliation.on_service_removed(name)
         self.record_checks.forget(name)
         self._drills.forget(name)
 
-    def on_command(self, command: od.Command, now: float) -> None:
+    def on_command(self, command: cmd.Command, now: float) -> None:
         """Refuse an operator's command, or pass it to the component that carries it out."""
         service = self._services.get(command.service)
         reason = self._why_refused(command)
@@ -92,17 +92,17 @@ class CoreRunner:
             self._outbox.refuse(command, reason)
         elif service is None:
             text = f"there is no service {command.service!r}; nothing was changed"
-            self._outbox.refuse(command, text, Outcome.NOT_FOUND)
-        elif isinstance(command, od.SetLeader):
+            self._outbox.refuse(command, text, CommandOutcome.NOT_FOUND)
+        elif isinstance(command, cmd.SetLeader):
             self.collect_effects(service, service.set_leader(command, now))
             # Force a step of the service, so that the change is stored before the reply is sent.
             self._inboxes.put(service.name, ev.Tick(), urgent=True)
-        elif isinstance(command, od.DrillCommand):
-            self._drills.take(command)
+        elif isinstance(command, cmd.DrillCommand):
+            self._drills.enqueue(command)
         else:
             self._inboxes.put(service.name, command, urgent=True)
 
-    def _why_refused(self, command: od.Command) -> str | None:
+    def _why_refused(self, command: cmd.Command) -> str | None:
         """Return a reason against the command that the service's core cannot know, or None."""
         signer = self.last_shortage.shortage.signer if self.last_shortage else None
         reason = why_command_harms_others(self._services.ledgers, command, signer)
@@ -111,16 +111,16 @@ class CoreRunner:
         service = self._services.get(command.service)
         if service is None:
             return None
-        return service.why_move_refused(command) or self._drills.refusal(command)
+        return service.why_move_refused(command) or self._drills.why_uninstall_refused(command)
 
     def step(self, service: HostedService, events: Sequence[ev.Event], now: float) -> None:
         """Let the service take one step with `events`, which must be all events in its inbox."""
         backlog = self.last_backlog
         if backlog is not None and backlog.until > service.last_step_at:
             events = [backlog, *events]
-        self._echo.caught_up(service.name)
+        self._echo.on_caught_up(service.name)
         # Other services may have changed while a command waited in the core. So check it again.
-        service.core.refuse_deferred(self._why_refused)
+        service.core.refuse_deferred_commands(self._why_refused)
         effects = list(service.step(events, now))
         self.record_checks.update(service.name, service.ledger.observed.unrecorded)
         effects = self._implicit_reconciliation.drop_redundant_first_call(service.name, effects)
@@ -134,7 +134,7 @@ class CoreRunner:
     def collect_effects(self, service: HostedService, effects: Iterable[ef.Effect]) -> None:
         """Put the service's effects into the outbox, and refresh the summaries of the service."""
         self._outbox.add(service, effects)
-        self.has_pending_failed_calls |= service.core.withdrawing
+        self.has_pending_failed_calls |= service.core.has_pending_failed_calls
         self._services.refresh(service)
         self._inboxes.schedule_next_step(service)
 

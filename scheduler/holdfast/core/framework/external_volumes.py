@@ -15,15 +15,15 @@ reservation is one that its instance has left, as after a replacement. Its tasks
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from holdfast.core.records.pods import Pod, Retired
-from holdfast.core.records.stored_service import StoredService
-from holdfast.core.records.task_records import Task
-from holdfast.core.records.writers import (
+from holdfast.core.records.external_writers import (
     has_external_volumes,
     unfenced_volumes,
     unreachable_writers,
 )
-from holdfast.core.uninstall import after_unmount, forget_command, left_mounted
+from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.stored_service import StoredService
+from holdfast.core.records.task_records import Task
+from holdfast.core.uninstall import forget_host_command, unmount_advice, why_still_mounted
 from holdfast.mesos.messages import TaskState
 from holdfast.service.external_volumes import shared_with_others, taken_by_others, writable_volumes
 from holdfast.service.instance_names import service_key
@@ -54,7 +54,7 @@ def sharing_warning(spec: ServiceSpec, services: Mapping[str, StoredService]) ->
     return shared_with_others(spec, _other_definitions(spec, services))
 
 
-def still_written(spec: ServiceSpec, services: Mapping[str, StoredService]) -> str | None:
+def why_second_writer(spec: ServiceSpec, services: Mapping[str, StoredService]) -> str | None:
     """Return why `spec` is refused as a second writer of a volume, or None if it is no such writer.
 
     `services` are the existing services by name. A volume that the service has already does not
@@ -114,7 +114,7 @@ def _describe_writers(
         return volumes & wanted_volumes
 
     instances: list[tuple[Pod, Retired | None]] = [(pod, None) for pod in other.pods.values()]
-    instances += [(retired.former, retired) for retired in other.retired.values()]
+    instances += [(retired.former_record, retired) for retired in other.retired.values()]
     for pod, retired in instances:
         if pod.reservation is None:
             continue
@@ -126,9 +126,9 @@ def _describe_writers(
 
         if volumes:
             command = _command_to_confirm_stop(other, pod, host, retired)
-            why_mounted = left_mounted(other, pod)
+            why_mounted = why_still_mounted(other, pod)
             if why_mounted:  # the tasks have ended, but the unmount has failed or is overdue
-                advice = after_unmount(host, f"{command}, {at_url}")
+                advice = unmount_advice(host, f"{command}, {at_url}")
                 yield f"in {other.service.name}, {why_mounted}. {advice}"
             else:
                 yield (
@@ -171,7 +171,7 @@ def _command_to_confirm_stop(
     `retired` is the retired reservation that `pod` belongs to, or None for a current instance.
     """
     if records.uninstalling is not None:
-        return forget_command(host)
+        return forget_host_command(host)
     if retired is not None:
         if any(writer.retired == retired.id for writer in unreachable_writers(records, pod.name)):
             return f"`holdfast pod restart {pod.name} --confirm {pod.name}:stopped`"

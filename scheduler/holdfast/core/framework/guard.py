@@ -13,13 +13,23 @@ Each `why_...` function returns a message for the operator, or None if it has no
 
 from collections.abc import Container, Iterable, Mapping
 
-from holdfast.core.backups.deletion import being_deleted, being_restored, restored_into
-from holdfast.core.certificate_renewal import outdated
-from holdfast.core.framework.external_volumes import still_written
+from holdfast.core.backups.deletion import (
+    backup_in_use_message,
+    instance_needing_backup,
+    why_being_deleted,
+)
+from holdfast.core.certificate_renewal import instances_with_outdated_certificates
+from holdfast.core.framework.external_volumes import why_second_writer
 from holdfast.core.framework.shared_names import derived_names
 from holdfast.core.offers.revive import subscribed_roles
-from holdfast.core.orders import Command, DefineService, DeleteBackup, RotateCertificates, Verb
-from holdfast.core.placement.owner import roles
+from holdfast.core.operator_commands import (
+    Command,
+    CommandVerb,
+    DefineService,
+    DeleteBackup,
+    RotateCertificates,
+)
+from holdfast.core.placement.owner import required_roles
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.stored_service import StoredService
 from holdfast.core.shortage import Signer
@@ -33,19 +43,21 @@ def exclusive_names(spec: ServiceSpec, roles_in_use: Iterable[str]) -> frozenset
     return frozenset((task_prefix(spec.name), *roles_in_use, *derived_names(spec)))
 
 
-def are_confusable(spec: ServiceSpec, other: ServiceSpec, other_roles: Iterable[str]) -> bool:
+def share_task_ids_or_role(
+    spec: ServiceSpec, other: ServiceSpec, other_roles: Iterable[str]
+) -> bool:
     """Return whether two services share task ids, or a role that not both have declared."""
     both_declare_role = spec.declared_role and other.declared_role
-    if not both_declare_role and not set(roles(spec)).isdisjoint(other_roles):
+    if not both_declare_role and not set(required_roles(spec)).isdisjoint(other_roles):
         return True
     return task_prefix(spec.name) == task_prefix(other.name)
 
 
-def cannot_be_hosted(
+def why_definition_refused(
     name: str,
     spec: ServiceSpec,
     services: Mapping[str, StoredService],
-    ending: bool,
+    framework_is_uninstalling: bool,
     candidates: Container[str] | None = None,
 ) -> str | None:
     """Return why the framework refuses `spec` as the new or updated definition of service `name`.
@@ -57,7 +69,7 @@ def cannot_be_hosted(
     existing = services.get(name)
     if existing is not None and existing.uninstalling is not None:
         return f"{name} is being uninstalled. Install it again when that is complete"
-    if ending:
+    if framework_is_uninstalling:
         return "the framework is being uninstalled with all of its services"
     old_spec = existing.service if existing is not None else None
     if problems := beyond_limits(spec, old_spec):
@@ -74,12 +86,12 @@ def cannot_be_hosted(
         if shared:
             text = f"{name} and the existing service {other_name} would share {shared}"
             return f"{text}; choose another name. Nothing was changed"
-    return still_written(spec, services)
+    return why_second_writer(spec, services)
 
 
 def _describe_shared_name(spec: ServiceSpec, new_names: set[str], other: StoredService) -> str:
     """Return what `spec`, with its new derived names, would share with `other`; "" for nothing."""
-    if are_confusable(spec, other.service, subscribed_roles(other)):
+    if share_task_ids_or_role(spec, other.service, subscribed_roles(other)):
         return "roles or task ids"
     if not new_names:
         return ""
@@ -92,7 +104,7 @@ def why_backups_unusable(
     """Return why a new service cannot begin with its backups: a service is deleting one of them."""
     backup_ids = [source.snapshot for source in command.sources.values()]
     for ledger in ledgers.values():
-        reason = being_deleted(ledger, backup_ids, now)
+        reason = why_being_deleted(ledger, backup_ids, now)
         if reason:
             return f"Nothing was changed: {reason}"
     return None
@@ -111,9 +123,9 @@ def why_command_harms_others(
         for name, ledger in ledgers.items():
             if name == command.service:
                 continue
-            restoring_instance = restored_into(ledger, command.target)
+            restoring_instance = instance_needing_backup(ledger, command.target)
             if restoring_instance:
-                return being_restored(command.target, f"{restoring_instance} of {name}")
+                return backup_in_use_message(command.target, f"{restoring_instance} of {name}")
     return _why_target_belongs_to_another(ledgers, command)
 
 
@@ -129,7 +141,9 @@ def _why_rotation_waits(
     outdated_instances: list[str] = []
     for name, ledger in ledgers.items():
         if name != command.service:
-            outdated_instances += [f"{pod} of {name}" for pod in outdated(ledger, signer)]
+            outdated_instances += [
+                f"{pod} of {name}" for pod in instances_with_outdated_certificates(ledger, signer)
+            ]
     if not outdated_instances:
         return None
     return (
@@ -140,9 +154,9 @@ def _why_rotation_waits(
 
 def _why_target_belongs_to_another(ledgers: Mapping[str, Ledger], command: Command) -> str | None:
     """Return a refusal if the command names a task, volume or reservation of another service."""
-    if command.verb == Verb.ORPHANS_KILL:
+    if command.verb == CommandVerb.ORPHANS_KILL:
         find_instance = _instance_of_task
-    elif command.verb in (Verb.VOLUMES_DESTROY, Verb.VOLUMES_RESTORE):
+    elif command.verb in (CommandVerb.VOLUMES_DESTROY, CommandVerb.VOLUMES_RESTORE):
         find_instance = _instance_of_resource
     else:
         return None
@@ -171,7 +185,9 @@ def _instance_of_resource(ledger: Ledger, name: str, /) -> str | None:
     `name` is the id of a volume, or the name of a reservation, which begins with its resource id.
     """
     resource_id = name.partition("/")[0]
-    instance = ledger.index.volumes.get(name) or ledger.index.holders.get(resource_id)
+    instance = ledger.index.instance_by_volume.get(name) or ledger.index.instance_by_resource.get(
+        resource_id
+    )
     if instance is not None:
         return instance
     for retired in ledger.retired.values():

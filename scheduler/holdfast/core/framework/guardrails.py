@@ -12,14 +12,14 @@ from holdfast.core.effects import Log
 from holdfast.core.records.load import Record, Stored, read_record
 from holdfast.core.records.policy import (
     POLICY_PATH,
-    POLICY_TEXT,
+    POLICY_TEXT_CODEC,
     WITHOUT_POLICY,
     PolicyInForce,
     PolicyText,
     policy_to_json,
 )
 from holdfast.core.records.stored_service import StoredService
-from holdfast.core.replicated.guardrails import forbidden_clones
+from holdfast.core.replicated.guardrails import clone_breach_messages
 from holdfast.core.view import View
 from holdfast.service.admission.guardrails import guardrail_problems
 from holdfast.service.admission.policy import Policy
@@ -34,7 +34,7 @@ _LOGGED_DIGEST_LENGTH = 12
 
 def stored_policy(stored: Stored) -> PolicyText | None:
     """Return the last valid policy from the records, or None if there is none. Raises BadRecord."""
-    return read_record(stored, POLICY_PATH, POLICY_TEXT.from_json)
+    return read_record(stored, POLICY_PATH, POLICY_TEXT_CODEC.from_json)
 
 
 class FrameworkPolicy:
@@ -49,9 +49,9 @@ class FrameworkPolicy:
 
     def put_in_force(self, policy: PolicyInForce) -> list[Log]:
         """Apply the result of reading the file, and return the log line about it, if any."""
-        previous_problem = self.in_force.trouble
+        previous_problem = self.in_force.file_problem
         self.in_force = policy
-        problem = policy.trouble
+        problem = policy.file_problem
         if problem and problem != previous_problem:
             # The policy is `lost` if there is no earlier valid policy to fall back on.
             result = "Nothing new is placed or copied" if policy.site.lost else "The former stays"
@@ -70,7 +70,7 @@ class FrameworkPolicy:
 
     def take_writes(self) -> dict[str, Record | None]:
         """Return the policy's record by path, if it has changed. The value None deletes it."""
-        text = self.in_force.kept
+        text = self.in_force.text_to_store
         if self.in_force.file is None or text == self._stored_text:
             return {}
         self._stored_text = text
@@ -87,7 +87,7 @@ def data_classes_of(
     }
 
 
-def not_admitted(
+def why_policy_forbids(
     spec: ServiceSpec, services: Mapping[str, StoredService], policy: Policy
 ) -> str | None:
     """Return why the site policy forbids a new service. None if it does not, or the service exists.
@@ -102,7 +102,7 @@ def not_admitted(
     ]
     # A volume that begins as a clone copies the data of another service, which has its own class.
     guardrails = Guardrails.of(spec, policy.site)
-    problems += forbidden_clones(guardrails, spec, data_classes_of(services, policy.site))
+    problems += clone_breach_messages(guardrails, spec, data_classes_of(services, policy.site))
     if not problems:
         return None
     return f"{spec.name} was refused: {'; '.join(problems)}. Nothing was changed"

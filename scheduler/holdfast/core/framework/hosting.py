@@ -13,26 +13,30 @@ also applies the *site policy*: the file of `--policy`, which limits where data 
 from dataclasses import replace
 
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.backups.restore import begin_from
+from holdfast.core import operator_commands as cmd
+from holdfast.core.backups.restore import begin_from_backups
 from holdfast.core.framework.closed_hosts import copy_closed_hosts
 from holdfast.core.framework.cores import CoreRunner
 from holdfast.core.framework.external_volumes import sharing_warning
-from holdfast.core.framework.guard import cannot_be_hosted, exclusive_names, why_backups_unusable
-from holdfast.core.framework.guardrails import FrameworkPolicy, data_classes_of, not_admitted
+from holdfast.core.framework.guard import (
+    exclusive_names,
+    why_backups_unusable,
+    why_definition_refused,
+)
+from holdfast.core.framework.guardrails import FrameworkPolicy, data_classes_of, why_policy_forbids
 from holdfast.core.framework.outbox import FrameworkOutbox
 from holdfast.core.framework.service import HostedService, MakeCore
 from holdfast.core.framework.services import HostedServices
 from holdfast.core.framework.shared_names import NameClashes
-from holdfast.core.placement.owner import roles
+from holdfast.core.placement.owner import required_roles
 from holdfast.core.records.adoption import Adoption
-from holdfast.core.records.backups_in_use import tell_of_copies
+from holdfast.core.records.backups_in_use import share_needed_backups
 from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Stored, open_ledger
 from holdfast.core.records.policy import PolicyInForce
-from holdfast.core.records.starts import SchedulerStart
-from holdfast.core.updates.update import new_keys_too_new
+from holdfast.core.records.scheduler_starts import SchedulerStart
+from holdfast.core.updates.update import added_keys_too_new_for_master
 from holdfast.service.admission.policy import Policy
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
@@ -62,7 +66,7 @@ class ServiceHosting:
         self._site_policy = FrameworkPolicy(stored)
         self.admission_policy = scheduler_policy
         """What the definition of a new service may do: the options and the site policy."""
-        self.pending_requests: list[od.DefineService | ev.SchedulerStarted] = []
+        self.pending_requests: list[cmd.DefineService | ev.SchedulerStarted] = []
         """The new definitions that have not been accepted or refused yet, the oldest first."""
         self._data_classes_are_current = False
         """Whether each ledger has the current data classes, which the site policy assigns."""
@@ -111,13 +115,13 @@ class ServiceHosting:
 
             if service is not None:
                 self._cores.process_inbox(service, now)
-                if service.core.withdrawing:
+                if service.core.has_pending_failed_calls:
                     # A failed launch with the old definition may still reach the master. The
                     # request waits until that is ruled out.
                     self.pending_requests.append(request)
                     continue
 
-            if isinstance(request, od.DefineService):
+            if isinstance(request, cmd.DefineService):
                 self._on_define_service(request, service, ids, is_uninstalling, now)
             elif service is not None:
                 effects = service.on_standby_started(request.start, now)
@@ -125,7 +129,7 @@ class ServiceHosting:
 
     def _on_define_service(
         self,
-        command: od.DefineService,
+        command: cmd.DefineService,
         service: HostedService | None,
         ids: FrameworkIds,
         is_uninstalling: bool,
@@ -145,10 +149,10 @@ class ServiceHosting:
             warning = sharing_warning(command.spec, self._services.ledgers)
             self._cores.collect_effects(service, service.on_update_command(command, now, warning))
 
-    def _install(self, command: od.DefineService, ids: FrameworkIds, now: float) -> None:
+    def _install(self, command: cmd.DefineService, ids: FrameworkIds, now: float) -> None:
         """Create the records of a new service, add the service, and reply to the command."""
         ledger = open_ledger({}, command.spec, ids)
-        begin_from(ledger, command.sources)  # the backups to restore into the new instances
+        begin_from_backups(ledger, command.sources)  # the backups to restore into the new instances
         if command.adopts:  # it takes over the running instances of dcos-commons or Marathon
             ledger.put_adoption(Adoption(since=now))
         maintenance_warning = copy_closed_hosts(ledger, self._services.ledgers.values())
@@ -159,15 +163,15 @@ class ServiceHosting:
         self._cores.collect_effects(service, service.on_added(command, now, warning))
 
     def _why_refused(
-        self, command: od.DefineService, is_uninstalling: bool, now: float
+        self, command: cmd.DefineService, is_uninstalling: bool, now: float
     ) -> str | None:
         """Return the first reason why the framework refuses the definition, or None."""
         spec = command.spec
         ledgers = self._services.ledgers
-        candidates = self._services.using_any_name(exclusive_names(spec, roles(spec)))
+        candidates = self._services.using_any_name(exclusive_names(spec, required_roles(spec)))
         return (
-            cannot_be_hosted(command.hosted.name, spec, ledgers, is_uninstalling, candidates)
-            or not_admitted(spec, ledgers, self.admission_policy)
+            why_definition_refused(command.hosted.name, spec, ledgers, is_uninstalling, candidates)
+            or why_policy_forbids(spec, ledgers, self.admission_policy)
             or self._why_mesos_is_too_old(spec)
             or why_backups_unusable(ledgers, command, now)
         )
@@ -175,7 +179,9 @@ class ServiceHosting:
     def _why_mesos_is_too_old(self, spec: ServiceSpec) -> str | None:
         """Return a refusal if the definition adds a key that needs a newer master, or else None."""
         existing_ledger = self._services.ledgers.get(spec.name)
-        if problems := new_keys_too_new(existing_ledger, spec, self._cores.master_version):
+        if problems := added_keys_too_new_for_master(
+            existing_ledger, spec, self._cores.master_version
+        ):
             return f"{spec.name} was refused: {'; '.join(map(str, problems))}. Nothing was changed"
         return None
 
@@ -206,10 +212,10 @@ class ServiceHosting:
         # One more round after the last restore releases the backups that it needed.
         if services.restoring or self._had_restores:
             self._had_restores = bool(services.restoring)
-            tell_of_copies(services.ledgers)
+            share_needed_backups(services.ledgers)
         site_policy = self._site_policy.in_force.site
         if site_policy.classes and not self._data_classes_are_current:
             self._data_classes_are_current = True
             data_classes = data_classes_of(services.ledgers, site_policy)
             for ledger in services.ledgers.values():
-                ledger.classes = data_classes
+                ledger.data_classes = data_classes

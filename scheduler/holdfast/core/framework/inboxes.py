@@ -116,7 +116,7 @@ class Inboxes:
             case ev.AgentInspected():
                 self._put_without_waking(services, event)
                 self._woken.update(services.keys() - self._quiet)
-            case ev.QuotasTold():
+            case ev.QuotasReceived():
                 self._put_without_waking(services, event)
             case _:
                 self._put_and_wake(services, event)
@@ -132,7 +132,9 @@ class Inboxes:
         self._put_without_waking(names, event)
         # Only a service with a reservation on the agent must react immediately.
         ledgers = self._services.ledgers
-        self._woken.update(name for name in names if ledgers[name].index.has_any_on(event.agent_id))
+        self._woken.update(
+            name for name in names if ledgers[name].index.has_reservation_on(event.agent_id)
+        )
 
     def _put_and_wake(self, names: Iterable[str | None], event: ev.Event) -> None:
         for name in names:
@@ -148,7 +150,7 @@ class Inboxes:
 
         The caller must step a service before it asks for the next one, so that the work is counted.
         """
-        self._woken.update(self._alarms.due(now))
+        self._woken.update(self._alarms.take_due(now))
         self._run_queue.update(dict.fromkeys(self._services.oldest_first(self._woken)))
         self._woken = set()
         urgent = self._urgent
@@ -158,7 +160,7 @@ class Inboxes:
             if name in urgent or self._fits_into_step(name, work):
                 service = self._services[name]
                 yield service, self.take(name)
-                work += WORK_PER_CORE_STEP + service.core.work
+                work += WORK_PER_CORE_STEP + service.core.last_step_work
 
     def _fits_into_step(self, name: str, work_so_far: int) -> bool:
         """Return whether the framework's current step has room for a step of this service."""
@@ -172,7 +174,7 @@ class Inboxes:
 
     def _has_offers(self, service: HostedService) -> bool:
         """Return whether the service has unanswered offers, in its inbox or in its core."""
-        return service.name in self._with_queued_offers or service.core.has_offers
+        return service.name in self._with_queued_offers or service.core.has_unanswered_offers
 
     def take(self, name: str) -> list[ev.Event]:
         """Remove and return the service's events. The service is then no longer due."""
@@ -195,7 +197,7 @@ class Inboxes:
         self._recipients.refresh(service, self._has_offers(service))
         interval = QUIET_SECONDS if is_quiet else STEP_SECONDS
         self._alarms.set(name, service.last_step_at + interval - ROUNDING_SECONDS)
-        if service.core.unfinished:
+        if service.core.has_unfinished_work:
             self._woken.add(name)
 
     def forget(self, name: str) -> None:

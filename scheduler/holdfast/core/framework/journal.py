@@ -10,29 +10,34 @@ from collections import deque
 from collections.abc import Iterable
 
 from holdfast.core.effects import Journalled
-from holdfast.core.errors import Outcome
-from holdfast.core.orders import Verb
-from holdfast.core.records.journal import ENTRY, KEPT, STORED_STATUS, Entry
+from holdfast.core.errors import CommandOutcome
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.journal import (
+    JOURNAL_ENTRY_CODEC,
+    JOURNAL_SIZE,
+    STORED_STATUS,
+    JournalEntry,
+)
 from holdfast.core.records.load import Record, Stored, read_folder
 
 FOLDER = "commands/"
 """The prefix of the entries' paths in ZooKeeper."""
 
-ADD_OR_REMOVE = (Verb.SERVICE_ADD, Verb.UNINSTALL)
+ADD_OR_REMOVE = (CommandVerb.SERVICE_ADD, CommandVerb.UNINSTALL)
 """The commands that are copied as soon as they are carried out."""
 
 DESTRUCTIVE = (
-    Verb.BACKUP_DELETE,
-    Verb.ORPHANS_KILL,
-    Verb.PLAN_FORCE_COMPLETE,
-    Verb.POD_REPLACE,
-    Verb.POD_RESTORE,
-    Verb.RECOVER,
-    Verb.UPDATE_START,  # a lower count decommissions instances
-    Verb.VOLUMES_DESTROY,
-    Verb.VOLUMES_FORGET,
-    Verb.VOLUMES_RESTORE,
-    Verb.VOLUMES_SHRINK,
+    CommandVerb.BACKUP_DELETE,
+    CommandVerb.ORPHANS_KILL,
+    CommandVerb.PLAN_FORCE_COMPLETE,
+    CommandVerb.POD_REPLACE,
+    CommandVerb.POD_RESTORE,
+    CommandVerb.RECOVER,
+    CommandVerb.UPDATE_START,  # a lower count decommissions instances
+    CommandVerb.VOLUMES_DESTROY,
+    CommandVerb.VOLUMES_FORGET,
+    CommandVerb.VOLUMES_RESTORE,
+    CommandVerb.VOLUMES_SHRINK,
 )
 """The commands that can lose data. They are copied when their service is removed."""
 
@@ -47,7 +52,9 @@ class FrameworkJournal:
     def __init__(self, stored: Stored) -> None:
         """Read the journal from the framework's records. Raises BadRecord."""
         by_number = dict(read_folder(stored, FOLDER, _decode_entry).values())
-        self.commands = deque((by_number[number] for number in sorted(by_number)), maxlen=KEPT)
+        self.commands = deque(
+            (by_number[number] for number in sorted(by_number)), maxlen=JOURNAL_SIZE
+        )
         """The latest commands, in the order in which they were copied."""
         self._next_number = max(by_number, default=-1) + 1
         """The number of the next entry."""
@@ -58,9 +65,11 @@ class FrameworkJournal:
             return self._append([command])
         return {}
 
-    def on_service_removed(self, service: str, entries: Iterable[Entry]) -> dict[str, Record]:
+    def on_service_removed(
+        self, service: str, entries: Iterable[JournalEntry]
+    ) -> dict[str, Record]:
         """Copy the important commands among `entries`, the journal of the removed service."""
-        commands = [entry.journalled(service) for entry in entries]
+        commands = [entry.as_effect(service) for entry in entries]
         to_copy: list[Journalled] = []
         for verb in (*ADD_OR_REMOVE, *DESTRUCTIVE):
             matching = [command for command in commands if _is_successful(command, verb)]
@@ -73,24 +82,27 @@ class FrameworkJournal:
         writes: dict[str, Record] = {}
         for command in new_commands:
             number = self._next_number
-            entry = Entry(
+            entry = JournalEntry(
                 number, command.at, command.by, command.what, command.status, command.text
             )
-            path = f"{FOLDER}{number % KEPT:03}"
-            writes[path] = {**ENTRY.to_json(entry), "service": command.service}
+            path = f"{FOLDER}{number % JOURNAL_SIZE:03}"
+            writes[path] = {**JOURNAL_ENTRY_CODEC.to_json(entry), "service": command.service}
             self.commands.append(command)
             self._next_number += 1
         return writes
 
 
-def _is_successful(command: Journalled, verb: Verb) -> bool:
+def _is_successful(command: Journalled, verb: CommandVerb) -> bool:
     """Return whether the command has this verb, such as `pod replace`, and was not refused."""
-    succeeded = command.status in (STORED_STATUS[Outcome.DONE], STORED_STATUS[Outcome.UNCHANGED])
+    succeeded = command.status in (
+        STORED_STATUS[CommandOutcome.DONE],
+        STORED_STATUS[CommandOutcome.UNCHANGED],
+    )
     # `what` is the verb followed by the arguments. The spaces make only complete words match.
     return succeeded and f"{command.what} ".startswith(f"{verb} ")
 
 
 def _decode_entry(record: Record) -> tuple[int, Journalled]:
     """Return the number and the command of a stored entry."""
-    entry = ENTRY.from_json(record)
-    return entry.number, entry.journalled(str(record["service"]))
+    entry = JOURNAL_ENTRY_CODEC.from_json(record)
+    return entry.number, entry.as_effect(str(record["service"]))

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.record_deletion import record_deletions
-from holdfast.core.records.framework_ids import FRAMEWORK_IDS, FRAMEWORK_PATH, FrameworkIds
+from holdfast.core.records.framework_ids import FRAMEWORK_IDS_CODEC, FRAMEWORK_PATH, FrameworkIds
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import (
     BadRecord,
@@ -26,7 +26,7 @@ from holdfast.core.records.load import (
     stored_target,
 )
 from holdfast.core.records.uninstall import Uninstalling
-from holdfast.core.updates.update import update
+from holdfast.core.updates.update import try_update
 from holdfast.service.hosted import HOSTED, HOSTED_PATH, Hosted, record_path, split_path
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import ServiceSpec
@@ -51,7 +51,7 @@ class OpenedService(NamedTuple):
     """The service's own records, by their path without the service's key."""
 
 
-def leaders(stored: Stored) -> Sequence[str]:
+def stored_leader_names(stored: Stored) -> Sequence[str]:
     """Return the names of the schedulers that have led the framework, the oldest first."""
     names: Sequence[str] = stored.get(LEADERS_PATH, {}).get("schedulers", ())
     return names
@@ -61,7 +61,7 @@ def writes_of_new_leader(
     stored: Stored, scheduler: str, hosts_many: bool
 ) -> Iterator[tuple[str, Record]]:
     """Yield the path and data of the records `LEADERS_PATH` and `MULTI_PATH`, if they change."""
-    earlier_leaders = leaders(stored)
+    earlier_leaders = stored_leader_names(stored)
     if scheduler not in earlier_leaders:
         yield LEADERS_PATH, {"schedulers": [*earlier_leaders, scheduler][-MAX_STORED_LEADERS:]}
     if hosts_many and MULTI_PATH not in stored:
@@ -98,7 +98,7 @@ def open_services(
             if framework_uninstall is not None and framework_uninstall.deregistering:
                 # The service has no reservations any more, and some records may be deleted already.
                 ledger = open_ledger({}, spec, ids)
-                ledger.forget_all(framework_uninstall)
+                ledger.prepare_for_wipe(framework_uninstall)
             else:
                 ledger = open_ledger(records, spec, ids)
         except BadRecord as error:
@@ -109,7 +109,7 @@ def open_services(
                 ledger.put_uninstalling(Uninstalling(framework_uninstall.at))
             elif hosted is not None and not _has_been_placed(ledger):
                 # Until its first placement, a service follows the framework's default region.
-                update(ledger, replace(ledger.service, region=framework.region))
+                try_update(ledger, replace(ledger.service, region=framework.region))
         yield OpenedService(ledger, hosted, records)
 
 
@@ -123,7 +123,7 @@ def new_records(ids: FrameworkIds, ledgers: Iterable[Ledger]) -> list[tuple[str,
     for ledger in ledgers:
         for path, data in ledger.take_writes():
             writes.append((record_path(ledger.service.name, path), data))
-    writes.append((FRAMEWORK_PATH, FRAMEWORK_IDS.to_json(ids)))
+    writes.append((FRAMEWORK_PATH, FRAMEWORK_IDS_CODEC.to_json(ids)))
     return writes
 
 
@@ -157,7 +157,7 @@ def _initial_definition(
 ) -> ServiceSpec:
     """Return the definition of a service whose records have no parsed definition."""
     if hosted is not None:
-        return framework.service(hosted, in_use=True)
+        return framework.parse_hosted_service(hosted, in_use=True)
     assert single_spec is not None
     return single_spec
 

@@ -14,14 +14,14 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from holdfast.core import effects as ef
-from holdfast.core.errors import Outcome
-from holdfast.core.framework.asking_for_all import FOR_ALL
+from holdfast.core.errors import CommandOutcome
+from holdfast.core.framework.implicit_reconciliation import IMPLICIT_RECONCILE
 from holdfast.core.framework.inverse_offer_votes import InverseOfferVotes
 from holdfast.core.framework.journal import FrameworkJournal
-from holdfast.core.framework.overlap import MOST_LAGGING
+from holdfast.core.framework.overlap import MAX_BACKGROUND_STEPS
 from holdfast.core.framework.service import HostedService
 from holdfast.core.framework.services import HostedServices
-from holdfast.core.orders import Order
+from holdfast.core.operator_commands import AnyCommand
 from holdfast.core.records.load import Record
 
 SHARED_ROLE_REFUSE_SECONDS = 0.5
@@ -64,7 +64,7 @@ class FrameworkOutbox:
         """All other effects, in order."""
         self._current_calls: _CallsOfStep = []
         """The services' calls since the last `begin_step`."""
-        self._earlier_calls: deque[_CallsOfStep] = deque(maxlen=MOST_LAGGING)
+        self._earlier_calls: deque[_CallsOfStep] = deque(maxlen=MAX_BACKGROUND_STEPS)
         """The calls of earlier steps, the newest step first. A failure can be reported so late."""
 
     def add(self, service: HostedService, effects: Iterable[ef.Effect]) -> None:
@@ -106,7 +106,9 @@ class FrameworkOutbox:
         self.effects.append(call)
         self._current_calls.append((_call_key(call), service))
 
-    def refuse(self, command: Order, text: str, outcome: Outcome = Outcome.CONFLICT) -> None:
+    def refuse(
+        self, command: AnyCommand, text: str, outcome: CommandOutcome = CommandOutcome.CONFLICT
+    ) -> None:
         """Add the reply that refuses an operator's command with the message `text`."""
         self.effects.append(ef.Reply(command.id, outcome, {"message": text}))
 
@@ -134,7 +136,7 @@ class FrameworkOutbox:
         effects: list[ef.Effect] = []
         has_implicit_reconcile = False
         for effect in self.effects:
-            if effect == FOR_ALL:
+            if effect == IMPLICIT_RECONCILE:
                 if not has_implicit_reconcile:
                     effects.append(effect)
                 has_implicit_reconcile = True

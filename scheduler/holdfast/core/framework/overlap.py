@@ -20,12 +20,12 @@ from collections.abc import Collection, Iterable
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.effects import launched_tasks
-from holdfast.core.records.unrecorded import ROLL_CALL
+from holdfast.core import operator_commands as cmd
+from holdfast.core.effects import launched_task_ids
+from holdfast.core.records.unrecorded import SENTINEL_SUFFIX
 from holdfast.mesos.messages import TaskState, TaskStatus
 
-MOST_LAGGING = 16
+MAX_BACKGROUND_STEPS = 16
 """How many steps may wait at the same time for their calls to reach the master."""
 
 _ADDING_OPERATIONS = frozenset({"RESERVE", "CREATE", "LAUNCH"})
@@ -60,25 +60,25 @@ _INDEPENDENT_EVENTS = (
     ev.RoleAnswered,
     ev.Tick,
     ev.AgentInspected,
-    ev.QuotasTold,
+    ev.QuotasReceived,
     ev.FetchErrorRead,
     ev.RepositoriesChecked,
-    od.Command,
-    od.DefineService,
+    cmd.Command,
+    cmd.DefineService,
     ev.EchoWanted,
     ev.AgentsJoined,
 )
 """The events that always meet rule 2. Most status updates meet it, too."""
 
 
-def may_lag(effects: Iterable[ef.Effect], withdrawing: bool) -> bool:
+def may_finish_in_background(effects: Iterable[ef.Effect], has_pending_failed_calls: bool) -> bool:
     """Return whether a step with these effects may be stored and sent in the background.
 
     `has_pending_failed_calls` is True while the core declines the offers of a failed call, so that
     the call has no effect if it arrives late. The core assumes that such a DECLINE has succeeded
     unless the very next step reports a failure. So the next step must wait.
     """
-    if withdrawing:
+    if has_pending_failed_calls:
         return False
     for effect in effects:
         if isinstance(effect, _BACKGROUND_EFFECTS):
@@ -90,7 +90,7 @@ def may_lag(effects: Iterable[ef.Effect], withdrawing: bool) -> bool:
     return True
 
 
-def may_pass(events: Iterable[ev.Event], implicit_reconcile_is_queued: bool) -> bool:
+def may_run_ahead(events: Iterable[ev.Event], implicit_reconcile_is_queued: bool) -> bool:
     """Return whether a step with these events may run before the earlier steps are sent."""
     for event in events:
         if isinstance(event, ev.StatusReceived):
@@ -103,7 +103,7 @@ def may_pass(events: Iterable[ev.Event], implicit_reconcile_is_queued: bool) -> 
 
 def _depends_on_earlier_call(status: TaskStatus, implicit_reconcile_is_queued: bool) -> bool:
     """Return whether the status would mislead the core if an earlier call has failed."""
-    if status.task_id.endswith(ROLL_CALL):
+    if status.task_id.endswith(SENTINEL_SUFFIX):
         # The core reconciles this made-up task after an implicit reconciliation. The answer means
         # that all tasks have been reported, but only if the implicit reconciliation has succeeded.
         return implicit_reconcile_is_queued
@@ -111,18 +111,18 @@ def _depends_on_earlier_call(status: TaskStatus, implicit_reconcile_is_queued: b
     return status.uuid is None and status.state is TaskState.GONE
 
 
-def doubted_by(failed_calls: Iterable[ef.Call | ef.Ack]) -> set[str]:
+def doubted_task_ids_of(failed_calls: Iterable[ef.Call | ef.Ack]) -> set[str]:
     """Return the ids of the tasks that these calls may still launch, if they arrive late."""
     task_ids: set[str] = set()
     for call in failed_calls:
         if isinstance(call, ef.Accept):
-            task_ids.update(launched_tasks(call))
+            task_ids.update(launched_task_ids(call))
     return task_ids
 
 
-def without_question(
-    call: ef.Worded | ef.Ack, doubted_task_ids: Collection[str]
-) -> ef.Worded | ef.Ack | None:
+def without_doubted_tasks(
+    call: ef.SelfContainedCall | ef.Ack, doubted_task_ids: Collection[str]
+) -> ef.SelfContainedCall | ef.Ack | None:
     """Return a queued call without the tasks of failed launches, or None if nothing remains of it.
 
     The core has made the call before it learned of the failure. To a KILL or a RECONCILE, the

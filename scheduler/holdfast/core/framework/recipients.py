@@ -47,7 +47,7 @@ class EventRecipients:
         if name not in self._bit_by_service:
             bit = self._free_bits.pop() if self._free_bits else 1 << len(self._bit_by_service)
             self._bit_by_service[name] = bit
-            self._add_known_agents(name, ledger.index.agents())
+            self._add_known_agents(name, ledger.index.agents_with_reservations())
         if ledger.moves or ledger.replicated.volumes or ledger.uninstalling:
             self._always_concerned.add(name)
         else:
@@ -106,7 +106,7 @@ class EventRecipients:
         reported_ids = {*event.volumes, *event.states}
         for name in self._possible_owners(reported_ids):
             ledger = self._services.ledgers[name]
-            owned_ids = ledger.index.volumes.keys() & reported_ids
+            owned_ids = ledger.index.instance_by_volume.keys() & reported_ids
             if name in self._always_concerned:
                 owned_ids |= reported_ids.intersection(ledger.replicated.volumes)
             if owned_ids:
@@ -128,7 +128,7 @@ class EventRecipients:
             names |= {
                 name
                 for name, ledger in self._services.ledgers.items()
-                if not ledger.index.volumes.keys().isdisjoint(new_ids)
+                if not ledger.index.instance_by_volume.keys().isdisjoint(new_ids)
             }
         return names
 

@@ -12,7 +12,7 @@ offers. `FrameworkScheduler` reads the result from here, without asking each ser
 from collections.abc import Iterable
 from math import inf
 
-from holdfast.core.records.unrecorded import Unrecorded
+from holdfast.core.records.unrecorded import UnrecordedSearch
 
 
 class RecordChecks:
@@ -26,9 +26,9 @@ class RecordChecks:
         """Count these services as unconfirmed until their next `update`."""
         self._unconfirmed |= dict.fromkeys(names, inf)
 
-    def update(self, name: str, search: Unrecorded) -> None:
+    def update(self, name: str, search: UnrecordedSearch) -> None:
         """Record the state of a service's search, after the service has processed its events."""
-        if search.confirms:
+        if search.can_confirm_records:
             self.forget(name)
         else:
             self._unconfirmed[name] = search.wakes_at

@@ -21,14 +21,17 @@ from dataclasses import replace
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.backups.restore import begin_from
+from holdfast.core import operator_commands as cmd
+from holdfast.core.backups.restore import begin_from_backups
 from holdfast.core.core import Core
 from holdfast.core.drills.runner import DrillRunner
-from holdfast.core.framework.asking_for_all import FOR_ALL, ImplicitReconciliation
 from holdfast.core.framework.config import Framework, framework_of
 from holdfast.core.framework.cores import CoreRunner
 from holdfast.core.framework.hosting import ServiceHosting
+from holdfast.core.framework.implicit_reconciliation import (
+    IMPLICIT_RECONCILE,
+    ImplicitReconciliation,
+)
 from holdfast.core.framework.inboxes import Inboxes
 from holdfast.core.framework.inverse_offer_votes import InverseOfferVotes
 from holdfast.core.framework.journal import FrameworkJournal
@@ -36,7 +39,7 @@ from holdfast.core.framework.load import leftover_deletions, open_services, writ
 from holdfast.core.framework.offer_discipline import OfferDiscipline
 from holdfast.core.framework.offer_router import OfferRouter
 from holdfast.core.framework.outbox import FrameworkOutbox
-from holdfast.core.framework.overlap import may_lag
+from holdfast.core.framework.overlap import may_finish_in_background
 from holdfast.core.framework.registration import FrameworkRegistration
 from holdfast.core.framework.service import HostedService
 from holdfast.core.framework.service_views import ServiceViews
@@ -46,20 +49,24 @@ from holdfast.core.framework.strays import StrayTasks
 from holdfast.core.framework.uninstall import FrameworkUninstall
 from holdfast.core.framework.view import FrameworkView, with_removed_service
 from holdfast.core.launch.inputs import LaunchSettings
-from holdfast.core.parts import Memory
+from holdfast.core.parts import CoreMemory
 from holdfast.core.records.adoption import Adoption
-from holdfast.core.records.framework_ids import FRAMEWORK_IDS, FRAMEWORK_PATH, NONE_YET
-from holdfast.core.records.handover import why_in_doubt
+from holdfast.core.records.framework_ids import (
+    FRAMEWORK_IDS_CODEC,
+    FRAMEWORK_PATH,
+    NO_FRAMEWORK_IDS,
+)
+from holdfast.core.records.handover import why_records_unproven
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Stored, read_record
 from holdfast.core.records.pods import NO_SOURCES, BackupSource
 from holdfast.core.records.policy import WITHOUT_POLICY, PolicyInForce
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.core.records.uninstall import Uninstalling
-from holdfast.core.settings import USUAL, CoreSettings
+from holdfast.core.settings import DEFAULT_CORE_SETTINGS, CoreSettings
 from holdfast.core.tasks.echo import Echo, asks_for_echo, is_echo
 from holdfast.core.tasks.failed_calls import FailedCalls
-from holdfast.core.tasks.status import operation_acknowledged
+from holdfast.core.tasks.status import acknowledge_operation
 from holdfast.mesos.messages import Offer, TaskStatus
 from holdfast.mesos.versions import why_unsupported
 from holdfast.service.image_pins import with_pins
@@ -88,7 +95,7 @@ class FrameworkScheduler:
         scheduler: str,
         start: SchedulerStart | None = None,
         limit: int = 0,
-        conduct: CoreSettings = USUAL,
+        core_settings: CoreSettings = DEFAULT_CORE_SETTINGS,
         removal_timeout: float | None = None,
         uninstall: bool = False,
         sources: Mapping[str, BackupSource] = NO_SOURCES,
@@ -137,7 +144,7 @@ class FrameworkScheduler:
         self._journal = FrameworkJournal(stored)
         """The operators' commands that outlast their service."""
         self._reconciliation = ImplicitReconciliation(
-            services, self._strays, conduct.reconciliation
+            services, self._strays, core_settings.reconciliation_seconds
         )
         self._outbox = FrameworkOutbox(
             services,
@@ -151,7 +158,9 @@ class FrameworkScheduler:
         self._cores = CoreRunner(
             services, self._inboxes, self._outbox, self._drills, self._echo, self._reconciliation
         )
-        self._ids = read_record(stored, FRAMEWORK_PATH, FRAMEWORK_IDS.from_json) or NONE_YET
+        self._ids = (
+            read_record(stored, FRAMEWORK_PATH, FRAMEWORK_IDS_CODEC.from_json) or NO_FRAMEWORK_IDS
+        )
         """The current framework id, and the earlier ones."""
 
         self._uninstall = FrameworkUninstall(stored, hosts_many)
@@ -162,15 +171,15 @@ class FrameworkScheduler:
         if hosts_many and not self._uninstall.is_deregistering:
             self._outbox.writes |= leftover_deletions(stored)
 
-        def make_core(ledger: Ledger, errors: Sequence[str], memory: Memory | None) -> Core:
-            return Core(ledger, settings, new_id, errors, conduct, self._echo, memory)
+        def make_core(ledger: Ledger, errors: Sequence[str], memory: CoreMemory | None) -> Core:
+            return Core(ledger, settings, new_id, errors, core_settings, self._echo, memory)
 
         clashes = NameClashes(settings.domains)
         self._views = ServiceViews(services, self._drills, clashes)
         self._hosting = ServiceHosting(
             stored, services, self._cores, self._outbox, clashes, make_core, framework.policy
         )
-        self._hosting.set_site_policy(policy, may_store=self.launches)
+        self._hosting.set_site_policy(policy, may_store=self.may_launch)
         self._open_services(stored, sources, adopts, handover, now)
         self._discipline = OfferDiscipline(services, limit, stored)
         self._offer_router = OfferRouter(services, self._discipline)
@@ -190,15 +199,15 @@ class FrameworkScheduler:
         for ledger, hosted, records in open_services(
             stored, self._config, single_spec, self._ids, self._uninstall.record
         ):
-            begin_from(ledger, sources)
+            begin_from_backups(ledger, sources)
             if adopts:
                 ledger.put_adoption(Adoption(since=now))
-            if why_in_doubt(handover) is None:
+            if why_records_unproven(handover) is None:
                 # The service need not wait for offers that could show volumes its records lack.
-                ledger.observed.unrecorded.proven_current(now)
+                ledger.observed.unrecorded.on_records_proven_current(now)
             self._hosting.add_service(ledger, hosted, records, start)
             self._drills.load(ledger.service.name, records)
-        self._drills.hold(now)  # marks the instances that a running drill has taken down
+        self._drills.update_blocks(now)  # marks the instances that a running drill has taken down
 
     # -- the interface for the engine -----------------------------------------------------------
 
@@ -216,7 +225,7 @@ class FrameworkScheduler:
         self._hosting.share_facts_between_services()
         for service, service_events in self._inboxes.take_due_steps(now):
             self._cores.step(service, service_events, now)
-        self._hosting.process_requests(self._ids, not self.launches, now)
+        self._hosting.process_requests(self._ids, not self.may_launch, now)
         self._cores.run_drills(now)
         self._discipline.step(outbox, self._is_subscribed)
         self._advance_uninstalls(now)
@@ -235,8 +244,10 @@ class FrameworkScheduler:
         # UPDATE_FRAMEWORK goes first, because a call for a role that the master lacks is lost.
         if self._try_register_framework_update(now):
             effects = [ef.UpdateFramework(), *effects]
-        has_pending_failed_calls = self._cores.has_pending_failed_calls or self._failed_calls.open
-        self.may_lag = may_lag(effects, has_pending_failed_calls)
+        has_pending_failed_calls = (
+            self._cores.has_pending_failed_calls or self._failed_calls.has_pending_declines
+        )
+        self.may_lag = may_finish_in_background(effects, has_pending_failed_calls)
         if self._uninstall.is_done:
             return effects  # nothing is stored any more, not even a refused command
         return [*(ef.Write(path, data) for path, data in writes.items()), *effects]
@@ -255,12 +266,12 @@ class FrameworkScheduler:
             connected=self._is_subscribed,
             services=views,
             hosted=self._services.hosted,
-            held=self._discipline.waiting_services,
+            waiting_to_deploy=self._discipline.waiting_services,
             uninstall=self._uninstall.plan(views),
             removed=self._removed_services,
-            policy=self._hosting.admission_policy,
-            definitions=self._views.definitions_token,
-            heard_until=self._echo.heard_until,
+            admission_policy=self._hosting.admission_policy,
+            definitions_token=self._views.definitions_token,
+            confirmed_until=self._echo.confirmed_until,
             master_version=self._cores.master_version,
         )
 
@@ -298,19 +309,19 @@ class FrameworkScheduler:
         return self._ids.current
 
     @property
-    def deregisters(self) -> bool:
+    def is_deregistering(self) -> bool:
         """Whether the uninstall has released all reservations, and tears the framework down."""
         return self._uninstall.is_deregistering
 
     @property
-    def launches(self) -> bool:
+    def may_launch(self) -> bool:
         """Whether tasks may still be launched. False once the framework's uninstall has begun."""
         return self._uninstall.record is None
 
     @property
-    def ended(self) -> bool:
+    def has_ended(self) -> bool:
         """Whether the framework is being uninstalled and has no id, so it must not subscribe."""
-        return not self.launches and self.framework_id is None
+        return not self.may_launch and self.framework_id is None
 
     @property
     def unfinished(self) -> bool:
@@ -327,7 +338,7 @@ class FrameworkScheduler:
 
         The next leading scheduler can then skip its own wait for the first offers.
         """
-        if not self._is_subscribed or not self.launches:
+        if not self._is_subscribed or not self.may_launch:
             return False
         if self._discipline.waiting_services:  # they get no offers, so they cannot check them
             return False
@@ -341,7 +352,7 @@ class FrameworkScheduler:
         """
         entries: list[ef.Journalled | ef.Log] = []
         for name, service in self._services.items():
-            entries += [replace(entry, service=name) for entry in service.core.journalled()]
+            entries += [replace(entry, service=name) for entry in service.core.stored_history()]
         entries += [command for command in self._journal.commands if command not in entries]
         yield from sorted(entries, key=lambda entry: entry.at)
 
@@ -355,7 +366,7 @@ class FrameworkScheduler:
             case ev.StatusReceived(status) if is_echo(status.task_id):
                 self._on_echo(status.task_id, now)
             case ev.EchoWanted():
-                self._echo.want(now)
+                self._echo.request_echo(now)
             case ev.StatusReceived(status):
                 owner = self._services.owner_of(status.task_id)
                 if owner is None:
@@ -363,15 +374,18 @@ class FrameworkScheduler:
                 else:
                     self._inboxes.put(owner, event)
             case ev.OperationStatusReceived(status):
-                self._outbox.effects.extend(operation_acknowledged(status))
+                self._outbox.effects.extend(acknowledge_operation(status))
             case ev.CallFailed():
                 self._on_call_failed(event, now)
-            case od.Command():
+            case cmd.Command():
                 self._cores.on_command(event, now)
             case (
-                ev.DrillReported() | ev.FaultCommandEnded() | ev.DrillTold() | ev.DrillSiteChanged()
+                ev.DrillReported()
+                | ev.FaultCommandEnded()
+                | ev.DrillNotificationAccepted()
+                | ev.DrillSiteChanged()
             ):
-                self._drills.take(event)
+                self._drills.enqueue(event)
             case ev.RoleAnswered():  # an instance has said whether it is the primary; no Mesos role
                 service = self._services.get(event.service)
                 if service is not None:
@@ -381,12 +395,12 @@ class FrameworkScheduler:
                 | ev.StorageAnswered()
                 | ev.RepositoriesChecked()
                 | ev.SwitchoverEnded()
-                | ev.Surveyed()
+                | ev.OldSchedulerSurveyed()
             ):
                 # This is the response to a request of one service, which may be removed by now.
                 if event.service in self._services:
                     self._inboxes.put(event.service, event)
-            case od.DefineService() | ev.SchedulerStarted():
+            case cmd.DefineService() | ev.SchedulerStarted():
                 self._hosting.pending_requests.append(event)
             case ev.FrameworkRemoved():
                 self._on_framework_removed()
@@ -406,14 +420,14 @@ class FrameworkScheduler:
             case ev.Subscribed():
                 self._on_subscribed(event)
             case ev.Disconnected():
-                self._echo.disconnected()
+                self._echo.on_disconnected()
                 self._cores.subscription = None
                 self._failed_calls.clear()
                 self._votes.clear()
             case ev.ShortageChanged():
                 self._cores.last_shortage = event
             case ev.PolicyRead(policy):
-                self._hosting.set_site_policy(policy, may_store=self.launches)
+                self._hosting.set_site_policy(policy, may_store=self.may_launch)
             case ev.AgentsDeactivated():
                 self._cores.last_deactivation = event
         self._inboxes.distribute(event)
@@ -429,8 +443,8 @@ class FrameworkScheduler:
         self._cores.record_checks.mark_unconfirmed(self._services)
         self._reconciliation.on_subscribed()
         if event.framework_id != self.framework_id:
-            self._ids = self._ids.renewed(event.framework_id)
-            self._outbox.writes[FRAMEWORK_PATH] = FRAMEWORK_IDS.to_json(self._ids)
+            self._ids = self._ids.with_current(event.framework_id)
+            self._outbox.writes[FRAMEWORK_PATH] = FRAMEWORK_IDS_CODEC.to_json(self._ids)
 
     def _on_offers(self, offers: Sequence[Offer], now: float) -> None:
         routed = self._offer_router.route(offers)
@@ -441,7 +455,7 @@ class FrameworkScheduler:
 
     def _on_echo(self, task_id: str, now: float) -> None:
         """Wake the services that have waited for the echo."""
-        for name in self._echo.came(task_id, self._inboxes.due_services, now):
+        for name in self._echo.on_echo(task_id, self._inboxes.due_services, now):
             if name in self._services:
                 self._inboxes.put(name, ev.Tick())
 
@@ -450,7 +464,7 @@ class FrameworkScheduler:
         effects = list(self._strays.on_status_update(status, self._is_subscribed, now))
         if any(isinstance(effect, ef.Kill) for effect in effects):
             # Force a write. It fails if another scheduler leads by now, and that stops the KILL.
-            self._outbox.writes.setdefault(FRAMEWORK_PATH, FRAMEWORK_IDS.to_json(self._ids))
+            self._outbox.writes.setdefault(FRAMEWORK_PATH, FRAMEWORK_IDS_CODEC.to_json(self._ids))
         self._outbox.effects += effects
 
     def _on_call_failed(self, event: ev.CallFailed, now: float) -> None:
@@ -459,7 +473,7 @@ class FrameworkScheduler:
         if isinstance(call, ef.TellExecutor):
             return  # the message is repeated anyway, until the executor's report confirms it
         if asks_for_echo(call):
-            self._echo.failed(now)
+            self._echo.on_call_failed(now)
             return
         if isinstance(call, ef.AcceptInverse | ef.DeclineInverse):
             # The call has combined the answers of all services. Each service must answer again.
@@ -468,7 +482,7 @@ class FrameworkScheduler:
             return
 
         caller = self._outbox.service_that_made(call)
-        if call == FOR_ALL:  # other services rely on this call, too
+        if call == IMPLICIT_RECONCILE:  # other services rely on this call, too
             for name in self._reconciliation.on_call_failed():
                 if name != caller:
                     self._inboxes.put(name, event)
@@ -481,7 +495,7 @@ class FrameworkScheduler:
         self._outbox.effects.append(ef.Log(f"{call_name} failed: {event.reason}"))
         match call:
             case ef.Accept() | ef.Decline():
-                self._failed_calls.failed(call, (), now)
+                self._failed_calls.on_call_failed(call, (), now)
             case ef.UpdateFramework():
                 self._registration.on_call_failed(event.sent, now)
 
@@ -510,7 +524,7 @@ class FrameworkScheduler:
         name = service.ledger.service.name
         assert record is not None
         if self._removal_timeout is not None and now - record.at > self._removal_timeout:
-            for message in service.core.give_up(now):
+            for message in service.core.forget_remaining_hosts(now):
                 self._outbox.effects.append(ef.Log(f"abandoned: {message}", name))
         if not record.deregistering:  # for a service, this flag means that no reservation is left
             return
@@ -518,7 +532,7 @@ class FrameworkScheduler:
         outbox = self._outbox
         self._removed_services = with_removed_service(self._removed_services, name, record)
         outbox.writes |= self._journal.on_service_removed(name, service.ledger.journal.entries)
-        self._cores.collect_effects(service, service.core.end())
+        self._cores.collect_effects(service, service.core.finish_uninstall())
         text = "uninstalled: no reservations are left, and the records are deleted"
         outbox.effects.append(ef.Log(text, name))
         outbox.writes |= self._strays.add_given_up_ids(service.ledger.given_up)
@@ -533,5 +547,5 @@ class FrameworkScheduler:
         """Finish the uninstall, because the master no longer has the framework."""
         self._cores.subscription = None
         for service in self._services.values():
-            self._cores.collect_effects(service, service.core.end())
+            self._cores.collect_effects(service, service.core.finish_uninstall())
         self._outbox.effects.extend(self._uninstall.on_framework_removed())

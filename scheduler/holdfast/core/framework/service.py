@@ -24,34 +24,40 @@ from typing import NamedTuple
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as cmd
 from holdfast.core.core import Core
-from holdfast.core.errors import CommandRefused, Outcome
+from holdfast.core.errors import CommandOutcome, CommandRefused
 from holdfast.core.framework.record_deletion import record_deletions
 from holdfast.core.offers.revive import subscribed_roles
-from holdfast.core.parts import Memory
+from holdfast.core.parts import CoreMemory
 from holdfast.core.records.ledger import TARGET_PATH, Ledger
 from holdfast.core.records.load import Record, Stored
-from holdfast.core.records.starts import SchedulerStart, same
+from holdfast.core.records.scheduler_starts import SchedulerStart, is_same_definition
 from holdfast.core.roles.leaders import EndpointLeaders
 from holdfast.core.updates.file_commands import (
     FILE_COMMANDS_PATH,
     file_commands_to_json,
-    still_used,
     stored_file_commands,
+    trusted_command_ids,
 )
-from holdfast.core.updates.hand_over import takes_back
-from holdfast.core.updates.history import FOUND, INSTALL, START, UPDATE, History
+from holdfast.core.updates.hand_over import takes_back_leaving_instance
+from holdfast.core.updates.history import (
+    CAUSE_FOUND_RUNNING,
+    CAUSE_INSTALL,
+    CAUSE_SCHEDULER_START,
+    CAUSE_UPDATE,
+    RevisionHistory,
+)
 from holdfast.core.updates.kept_settings import KeptSettings
-from holdfast.core.updates.undone import undone_by
+from holdfast.core.updates.undone import values_undone_by
 from holdfast.core.updates.update import (
-    StartResult,
-    UpdateAnswer,
-    is_due_again,
-    ordered_update,
-    other_definition,
-    take_start,
+    SchedulerStartResult,
+    UpdateReply,
+    may_retry_refused_start,
+    on_scheduler_start,
+    update_by_command,
     update_by_start,
+    warning_of_other_definition,
 )
 from holdfast.core.view import View
 from holdfast.service.admission.commands import command_ids
@@ -63,7 +69,7 @@ from holdfast.service.settings.origins import hidden_defaults
 from holdfast.service.settings.present import PresentSettings
 from holdfast.service.used_variables import settings_in
 
-MakeCore = Callable[[Ledger, Sequence[str], Memory | None], Core]
+MakeCore = Callable[[Ledger, Sequence[str], CoreMemory | None], Core]
 """Creates a core from the ledger, the reasons why changed definitions were refused, and the state
 that the previous core hands over, if there was one."""
 
@@ -105,7 +111,7 @@ class HostedService:
         self._events_for_new_core = events_for_new_core
         """Returns the earlier events that a new core needs, such as the current subscription."""
         self._scheduler_name = start.scheduler if start else ""
-        self._history = History(stored)
+        self._history = RevisionHistory(stored)
 
         stored_settings = None
         if start is not None and start.stands_in:
@@ -128,7 +134,7 @@ class HostedService:
         self._stored_command_ids = stored_file_commands(stored)
         """The trusted commands as they were last written."""
         # Compute this before the new start replaces the stored one, whose file may be the target.
-        self._trusted_command_ids = still_used(self._stored_command_ids, ledger)
+        self._trusted_command_ids = trusted_command_ids(self._stored_command_ids, ledger)
 
         self._leaders = EndpointLeaders(ledger, stored)
         """Tracks which instance is the leader, such as a database's primary, of each endpoint."""
@@ -137,7 +143,7 @@ class HostedService:
         self._view: View | None = None
         """The cached snapshot for the API. None if it must be built again."""
         self._settings = KeptSettings(ledger, stored, start, stored_settings)
-        self._unreported_results: list[StartResult] = []
+        self._unreported_results: list[SchedulerStartResult] = []
         """The results of starts that are not yet in the log and in the journal of commands."""
         self._process_own_start(stored)
         self._create_core(None)
@@ -154,7 +160,7 @@ class HostedService:
         if start is not None:
             self._unreported_results.append(self._process_start(start, leads=True))
         if defaults_warning:
-            self._unreported_results.append(StartResult(defaults_warning, warning=True))
+            self._unreported_results.append(SchedulerStartResult(defaults_warning, warning=True))
 
     def _hidden_defaults_warning(self, start: SchedulerStart) -> str:
         """Return a warning if svc.yml has a new default that a set value overrides; else ""."""
@@ -182,17 +188,22 @@ class HostedService:
         target = self.ledger.service
         target_id = self.ledger.target_id
         start = self._own_start
-        settings = self._settings.present()
+        settings = self._settings.target_settings()
         recipe = self._recipe_of_target(self.hosted, settings)
-        if start and start.yaml and settings == start.settings and same(start.definition, target):
+        if (
+            start
+            and start.yaml
+            and settings == start.settings
+            and is_same_definition(start.definition, target)
+        ):
             recipe = Recipe(target, start.yaml, start.variables)
 
         if start and is_new_service:
-            self._history.add(target_id, recipe, INSTALL, start.scheduler)
+            self._history.add(target_id, recipe, CAUSE_INSTALL, start.scheduler)
         elif not self._history.ends_with(target_id):
-            self._history.add(target_id, recipe, FOUND)
+            self._history.add(target_id, recipe, CAUSE_FOUND_RUNNING)
         elif start and recipe.yaml:
-            self._history.amend(replace(recipe, undone=self._history.undone))
+            self._history.set_latest_recipe(replace(recipe, undone=self._history.undone))
 
     def _recipe_of_target(self, source: Hosted | None, settings: PresentSettings | None) -> Recipe:
         """Return the target's recipe. Without a svc.yml in `source`, it has only the `settings`."""
@@ -208,10 +219,10 @@ class HostedService:
         # only the variables that svc.yml uses.
         return Recipe(target, source.yaml, settings_in(source.yaml, source.environment))
 
-    def _create_core(self, memory: Memory | None) -> None:
+    def _create_core(self, memory: CoreMemory | None) -> None:
         """Create a core for the ledger's current target. `memory` comes from the previous core."""
-        self.ledger.begin_anew()
-        self._leaders.follow()
+        self.ledger.reset_for_new_core()
+        self._leaders.follow_changes()
         self._core_definition_errors = self._definition_errors()
         """The refusals of starts that the current core was created with."""
         self._core_target_id = self.ledger.target_id
@@ -219,13 +230,15 @@ class HostedService:
         self.core = self._make_core(self.ledger, self._core_definition_errors, memory)
         self.roles = subscribed_roles(self.ledger)
         """The Mesos roles for which the service takes offers."""
-        self._retired_roles = set(self.ledger.index.left_roles)
+        self._retired_roles = set(self.ledger.index.retired_count_by_role)
         """The roles of the reservations that instances have left. `roles` depends on them."""
         self._update_definition_warning()
 
     def _definition_errors(self) -> list[str]:
         """Return the reasons why the latest starts of the service's schedulers were refused."""
-        return [reason for start in self.ledger.starts.values() for reason in start.refused]
+        return [
+            reason for start in self.ledger.scheduler_starts.values() for reason in start.refused
+        ]
 
     def _update_definition_warning(self) -> None:
         """Set the warning that this scheduler's svc.yml differs from the target, or clear it."""
@@ -238,8 +251,8 @@ class HostedService:
             and self.ledger.uninstalling is None
             and not self._was_updated_by_command
         ):
-            stored_start = self.ledger.starts.get(start.scheduler)
-            warning = other_definition(self.ledger.service, stored_start, start)
+            stored_start = self.ledger.scheduler_starts.get(start.scheduler)
+            warning = warning_of_other_definition(self.ledger.service, stored_start, start)
         self._definition_warnings = () if warning is None else (warning,)
 
     # -- the state of the service ---------------------------------------------------------------
@@ -247,12 +260,14 @@ class HostedService:
     @property
     def _ready_made_update_waits(self) -> bool:
         """Whether Holdfast ships a newer svc.yml for the service, which it does not run yet."""
-        stored_start = self.ledger.starts.get(self._scheduler_name)
+        stored_start = self.ledger.scheduler_starts.get(self._scheduler_name)
         return stored_start is not None and stored_start.held
 
-    def why_move_refused(self, command: od.Command) -> str | None:
+    def why_move_refused(self, command: cmd.Command) -> str | None:
         """Return a refusal if the command moves instances that may fail at a new address."""
-        if not self._ready_made_update_waits or not isinstance(command, od.MovePod | od.EmptyHost):
+        if not self._ready_made_update_waits or not isinstance(
+            command, cmd.MovePod | cmd.EmptyHost
+        ):
             return None
         return (
             f"{self.ledger.service.name} runs with the ready-made definition of an earlier release,"
@@ -263,7 +278,7 @@ class HostedService:
     @property
     def is_in_first_deployment(self) -> bool:
         """Whether the service has never been completely deployed, and is not being uninstalled."""
-        return self.ledger.deployed is None and self.ledger.uninstalling is None
+        return self.ledger.deployed_config_id is None and self.ledger.uninstalling is None
 
     @property
     def policy(self) -> Policy:
@@ -277,13 +292,13 @@ class HostedService:
             view = self.core.view(now)
             self._view = replace(
                 view,
-                notes=(*view.notes, *self._definition_warnings),
-                held=self._ready_made_update_waits,
-                present_settings=self._settings.present(self._ready_made_update_waits),
+                operator_notes=(*view.operator_notes, *self._definition_warnings),
+                ready_made_update_waits=self._ready_made_update_waits,
+                present_settings=self._settings.target_settings(self._ready_made_update_waits),
                 revisions=self._history.revisions,
-                undone=self._history.undone,
-                policy=self.policy,
-                roles=self._leaders.status,
+                undone_values=self._history.undone,
+                admission_policy=self.policy,
+                endpoint_roles=self._leaders.status,
             )
         return self._view
 
@@ -298,19 +313,19 @@ class HostedService:
     def _step_core(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
         """Step the core. Return its effects, with the writes for the state that outlives it."""
         if endpoint_roles := self._leaders.roles(now):
-            self.core.know_roles(endpoint_roles)
+            self.core.set_endpoint_roles(endpoint_roles)
         core_effects = self.core.step(events, now)
-        if self._retired_roles != self.ledger.index.left_roles.keys():
-            self._retired_roles = set(self.ledger.index.left_roles)
+        if self._retired_roles != self.ledger.index.retired_count_by_role.keys():
+            self._retired_roles = set(self.ledger.index.retired_count_by_role)
             self.roles = subscribed_roles(self.ledger)
         self.last_step_at = now
         self._view = None
 
-        effects = [*self._update_trusted_commands(), *self._settings.writes(), *core_effects]
+        effects = [*self._update_trusted_commands(), *self._settings.take_writes(), *core_effects]
         if self.ledger.uninstalling is None:
             # The history is written after the target. If a large commit breaks off between two
             # transactions, no revision then describes an update that was lost.
-            effects.extend(self._history.writes(now))
+            effects.extend(self._history.take_writes(now))
         effects.extend(self._leaders.step(now))
         return effects
 
@@ -319,7 +334,7 @@ class HostedService:
         if self._own_start is None or self.ledger.uninstalling is not None:
             return
         candidate_ids = self._trusted_command_ids | self._own_command_ids
-        self._trusted_command_ids = still_used(candidate_ids, self.ledger)
+        self._trusted_command_ids = trusted_command_ids(candidate_ids, self.ledger)
         if self._trusted_command_ids != self._stored_command_ids:
             self._stored_command_ids = self._trusted_command_ids
             yield ef.Write(FILE_COMMANDS_PATH, file_commands_to_json(self._trusted_command_ids))
@@ -329,7 +344,7 @@ class HostedService:
         events: list[ev.Event] = []
         has_new_target = self.ledger.target_id != self._core_target_id
         if has_new_target or self._definition_errors() != self._core_definition_errors:
-            unanswered_events = self.core.take_deferred()
+            unanswered_events = self.core.take_unanswered_events()
             self._create_core(self.core.memory)
             events = [*self._events_for_new_core(), *unanswered_events]
         self._update_definition_warning()
@@ -340,28 +355,30 @@ class HostedService:
     def on_role_answered(self, event: ev.RoleAnswered, now: float) -> Iterator[ef.Effect]:
         """Record an instance's answer to whether it leads. This needs no step of the core."""
         previous_status = self._leaders.status
-        self._leaders.heard(event.endpoint, event.answer, now)
+        self._leaders.on_answer(event.endpoint, event.answer, now)
         yield from self._leaders.step(now)
         if self._leaders.status != previous_status:
             self._view = None
 
-    def set_leader(self, command: od.SetLeader, now: float) -> Iterator[ef.Effect]:
+    def set_leader(self, command: cmd.SetLeader, now: float) -> Iterator[ef.Effect]:
         """Apply an operator's choice of an endpoint's leader, and yield the reply.
 
         The next `step` yields the changed records.
         """
         if self.ledger.uninstalling is not None:
             text = f"{self.ledger.service.name} is being uninstalled and accepts no other commands"
-            yield ef.Reply(command.id, Outcome.CONFLICT, {"message": text})
+            yield ef.Reply(command.id, CommandOutcome.CONFLICT, {"message": text})
             return
         try:
             text = self._leaders.set_leader(command.target, command.instance)
-            outcome = Outcome.DONE
+            outcome = CommandOutcome.DONE
         except CommandRefused as refusal:
             text = str(refusal)
             outcome = refusal.outcome
         reply = ef.Reply(command.id, outcome, {"message": text})
-        journal_entry = self.ledger.journal_command(command.by, command.words(), reply, now)
+        journal_entry = self.ledger.journal_command(
+            command.by, command.journal_description(), reply, now
+        )
         yield reply
         yield journal_entry
 
@@ -374,23 +391,25 @@ class HostedService:
             yield from self._report_start_results(now)
             yield from self._step_after_update(now)
 
-    def _process_start(self, start: SchedulerStart, leads: bool) -> StartResult:
+    def _process_start(self, start: SchedulerStart, leads: bool) -> SchedulerStartResult:
         """Record a start, and carry out, postpone or refuse the update that it asks for.
 
         `leads` is True for this scheduler's own start, and False for a standby's.
         """
         old_target_id = self.ledger.target_id
-        previous_start = self.ledger.starts.get(start.scheduler)
-        result = take_start(self.ledger, start, leads, self._settings.refusals(start), self.policy)
+        previous_start = self.ledger.scheduler_starts.get(start.scheduler)
+        result = on_scheduler_start(
+            self.ledger, start, leads, self._settings.refusals_of_start(start), self.policy
+        )
 
-        stored_start = self.ledger.starts.get(start.scheduler)
+        stored_start = self.ledger.scheduler_starts.get(start.scheduler)
         was_refused = (
             stored_start is not None
             and bool(stored_start.refused)
-            and same(stored_start.definition, start.definition)
+            and is_same_definition(stored_start.definition, start.definition)
         )
-        if was_refused and takes_back(self.ledger, start.definition):
-            is_repeat = previous_start is not None and same(
+        if was_refused and takes_back_leaving_instance(self.ledger, start.definition):
+            is_repeat = previous_start is not None and is_same_definition(
                 previous_start.definition, start.definition
             )
             postponed = _PostponedStart(start, None if is_repeat else previous_start)
@@ -402,11 +421,13 @@ class HostedService:
         newest_first = sorted(self._postponed_starts.values(), key=lambda item: -item.start.since)
         for start, previous_start in newest_first:
             # A failed launch with the old definition may still arrive. That is settled first.
-            if self.core.withdrawing or not is_due_again(self.ledger, start):
+            if self.core.has_pending_failed_calls or not may_retry_refused_start(
+                self.ledger, start
+            ):
                 continue
             del self._postponed_starts[start.scheduler]
             old_target_id = self.ledger.target_id
-            refusals = self._settings.refusals(start)
+            refusals = self._settings.refusals_of_start(start)
             result = update_by_start(self.ledger, start, refusals, self.policy)
             result = self._record_update_by_start(start, previous_start, old_target_id, result)
             self._unreported_results.append(result)
@@ -418,21 +439,21 @@ class HostedService:
         start: SchedulerStart,
         previous_start: SchedulerStart | None,
         old_target_id: str,
-        result: StartResult,
-    ) -> StartResult:
+        result: SchedulerStartResult,
+    ) -> SchedulerStartResult:
         """Record the revision and the settings, if the start has changed the target.
 
         Return `result`, with a warning if the start has reverted or replaced values of settings.
         """
         if self.ledger.target_id == old_target_id:
             return result
-        reverted = undone_by(start, previous_start, self._history.revisions)
+        reverted = values_undone_by(start, previous_start, self._history.revisions)
         recipe = Recipe(self.ledger.service, start.yaml, start.variables, undone=reverted)
-        self._history.add(self.ledger.target_id, recipe, START, start.scheduler)
+        self._history.add(self.ledger.target_id, recipe, CAUSE_SCHEDULER_START, start.scheduler)
         if reverted:
             text = f"Old values return: {reverted.names}. To undo that, type `{reverted.command}`"
             result = replace(result, text=f"{result.text}. {text}", warning=True)
-        settings_warning = self._settings.started(start, old_target_id)
+        settings_warning = self._settings.on_update_by_start(start, old_target_id)
         if settings_warning:
             result = replace(result, text=f"{result.text}. {settings_warning}", warning=True)
         return result
@@ -445,20 +466,20 @@ class HostedService:
             if result.text:
                 yield ef.Log(result.text, warning=result.warning)
             if result.outcome is not None:
-                reply = self._make_reply("", UpdateAnswer(result.outcome, result.text))
-                description = (od.Verb.UPDATE_START, self.ledger.service.name)
+                reply = self._make_reply("", UpdateReply(result.outcome, result.text))
+                description = (cmd.CommandVerb.UPDATE_START, self.ledger.service.name)
                 yield self.ledger.journal_command(result.by, description, reply, now)
 
     # -- an operator's command to add or update the service -------------------------------------
 
     def on_added(
-        self, command: od.DefineService, now: float, warning: str | None
+        self, command: cmd.DefineService, now: float, warning: str | None
     ) -> Iterator[ef.Effect]:
         """Store the new service, reply to the command with `warning`, and take the first step."""
         name = self.ledger.service.name
         yield ef.Write(HOSTED_PATH, HOSTED.to_json(command.hosted))
         recipe = self._recipe_of_target(command.hosted, None)
-        self._history.add(self.ledger.target_id, recipe, INSTALL, command.by)
+        self._history.add(self.ledger.target_id, recipe, CAUSE_INSTALL, command.by)
         if command.adopts:
             text = f"{name} was added, and starts nothing. Next, type `holdfast adopt plan`"
         else:
@@ -466,30 +487,34 @@ class HostedService:
                 f"{name} was added. Its URL ends with /v1/service/{service_key(name)}: there"
                 " `holdfast plan show deploy` shows the progress"
             )
-        answer = UpdateAnswer(Outcome.DONE, text)
-        yield from self._reply_and_journal(od.Verb.SERVICE_ADD, command, answer, now, warning)
+        answer = UpdateReply(CommandOutcome.DONE, text)
+        yield from self._reply_and_journal(
+            cmd.CommandVerb.SERVICE_ADD, command, answer, now, warning
+        )
         yield from self._step_core(self._events_for_new_core(), now)
 
     def on_update_command(
-        self, command: od.DefineService, now: float, warning: str | None
+        self, command: cmd.DefineService, now: float, warning: str | None
     ) -> Iterator[ef.Effect]:
         """Carry out or refuse the update, and reply. A successful reply includes `warning`."""
-        answer = ordered_update(self.ledger, command.spec, command.former, self.policy)
+        answer = update_by_command(self.ledger, command.spec, command.former, self.policy)
         self._was_updated_by_command |= answer.changed
-        if answer.outcome is Outcome.DONE:
+        if answer.outcome is CommandOutcome.DONE:
             answer = self._record_update_by_command(command, answer)
         if answer.changed and self._own_start is not None:
             # Evaluate this scheduler's start again: its svc.yml may have become the target.
-            take_start(self.ledger, self._own_start, leads=True, policy=self.policy)
-        if answer.outcome is Outcome.DONE and self.hosted is not None:
+            on_scheduler_start(self.ledger, self._own_start, leads=True, policy=self.policy)
+        if answer.outcome is CommandOutcome.DONE and self.hosted is not None:
             self.hosted = command.hosted
             yield ef.Write(HOSTED_PATH, HOSTED.to_json(command.hosted))
-        yield from self._reply_and_journal(od.Verb.UPDATE_START, command, answer, now, warning)
+        yield from self._reply_and_journal(
+            cmd.CommandVerb.UPDATE_START, command, answer, now, warning
+        )
         yield from self._step_after_update(now)
 
     def _record_update_by_command(
-        self, command: od.DefineService, answer: UpdateAnswer
-    ) -> UpdateAnswer:
+        self, command: cmd.DefineService, answer: UpdateReply
+    ) -> UpdateReply:
         """Record the settings and the revision of an accepted update. Return the final answer."""
         recipe = self._recipe_of_target(command.hosted, command.settings)
         text = answer.text
@@ -500,22 +525,24 @@ class HostedService:
                 " nothing restarts"
             )
         if answer.changed or changes_only_settings:
-            cause = UPDATE
+            cause = CAUSE_UPDATE
             if command.rollback:
                 cause = f"rollback to {command.rollback}"
                 text = f"Rollback to revision {command.rollback}: {text}"
             self._history.add(self.ledger.target_id, recipe, cause, command.by)
         elif recipe.yaml:
-            self._history.amend(recipe)
+            self._history.set_latest_recipe(recipe)
         return replace(answer, text=text)
 
-    def _record_settings(self, command: od.DefineService, definition_changed: bool) -> bool:
+    def _record_settings(self, command: cmd.DefineService, definition_changed: bool) -> bool:
         """Record the settings of an accepted update.
 
         Return True if the operator has changed settings with `-o`, but the definition is the same.
         """
         if self.hosted is None:
-            settings_changed = self._settings.ordered(command.settings, definition_changed)
+            settings_changed = self._settings.on_update_by_command(
+                command.settings, definition_changed
+            )
         else:
             # The settings of a service that an operator has added are stored with its svc.yml.
             uses_option_o = command.settings is not None and command.settings.keep
@@ -525,15 +552,15 @@ class HostedService:
 
     def _reply_and_journal(
         self,
-        verb: od.Verb,
-        command: od.DefineService,
-        answer: UpdateAnswer,
+        verb: cmd.CommandVerb,
+        command: cmd.DefineService,
+        answer: UpdateReply,
         now: float,
         warning: str | None,
     ) -> Iterator[ef.Effect]:
         """Yield the reply to the command, its log lines, and its entry in the journal."""
         name = self.ledger.service.name
-        succeeded = answer.outcome is Outcome.DONE
+        succeeded = answer.outcome is CommandOutcome.DONE
         if succeeded and warning is not None:
             yield ef.Log(warning, warning=True)
         reply = self._make_reply(command.id, answer, warning)
@@ -544,11 +571,11 @@ class HostedService:
         yield journal_entry
 
     def _make_reply(
-        self, command_id: str, answer: UpdateAnswer, warning: str | None = None
+        self, command_id: str, answer: UpdateReply, warning: str | None = None
     ) -> ef.Reply:
         """Return the reply. On success it has `warning`, and warns of backups that cannot run."""
         text = answer.text
-        if answer.outcome is Outcome.DONE:
+        if answer.outcome is CommandOutcome.DONE:
             warnings = [
                 message for message in (*self.core.impossible_backups(), warning) if message
             ]

@@ -39,16 +39,16 @@ class ServiceViews:
             services.with_outdated_view.update(dict.fromkeys(services))
 
         # A drill can progress without a step of its service, so those views are always rebuilt.
-        for name in (*services.with_outdated_view, *self._drills.changing):
+        for name in (*services.with_outdated_view, *self._drills.services_with_drills):
             if name not in services:  # it was removed
                 self._views.pop(name, None)
                 self.definitions_token = object()
                 continue
-            view = self._drills.shown(name, services[name].view(now))  # adds the drills
+            view = self._drills.with_drills(name, services[name].view(now))  # adds the drills
             if name not in self._views or self._views[name].configs != view.configs:
                 self.definitions_token = object()
             if name in clashes_by_service:
-                view = replace(view, clashes=clashes_by_service[name])
+                view = replace(view, name_clashes=clashes_by_service[name])
             self._views[name] = view
         services.with_outdated_view.clear()
         return dict(self._views)

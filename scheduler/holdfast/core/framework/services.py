@@ -124,7 +124,7 @@ class HostedServices(Mapping[str, HostedService]):
             self._suppressed = self._suppressed.delete(name)
         _set_membership(self.in_first_deployment, name, service.is_in_first_deployment)
         _set_membership(self.uninstalling, name, ledger.uninstalling is not None)
-        _set_membership(self.restoring, name, bool(ledger.index.restoring))
+        _set_membership(self.restoring, name, bool(ledger.index.restore_sources))
 
     def _change_roles(
         self, name: str, old_roles: tuple[str, ...], new_roles: tuple[str, ...]
@@ -175,7 +175,7 @@ class HostedServices(Mapping[str, HostedService]):
         """
         likely_owners = self.with_id_prefix_of(task_id)
         for name in itertools.chain(likely_owners, self._services):
-            if task_id in self.ledgers[name].index.owners:
+            if task_id in self.ledgers[name].index.task_owners:
                 return name
         return likely_owners[0] if likely_owners else None
 

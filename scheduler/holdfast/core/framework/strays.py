@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator
 from holdfast.core import effects as ef
 from holdfast.core.records.ledger import GIVEN_UP_PATH, Ledger
 from holdfast.core.records.load import Record, Stored
-from holdfast.core.records.unrecorded import Unrecorded, newest, runs
+from holdfast.core.records.unrecorded import UnrecordedSearch, is_live_status, latest_ids
 from holdfast.core.tasks.kills import TaskKiller
 from holdfast.mesos.messages import TaskStatus
 
@@ -26,11 +26,11 @@ class StrayTasks:
     def __init__(self, stored: Stored) -> None:
         self._killer = TaskKiller()
         """Limits how often the kill of a task is repeated."""
-        self._unrecorded = Unrecorded(begun=False)
+        self._unrecorded = UnrecordedSearch(framework_existed=False)
         """Tracks and logs the live tasks that no service has given up."""
         self.has_seen_unexplained_task = False
         """Whether Mesos has ever reported a live stray task that no service has given up."""
-        self._given_up_ids = newest(stored.get(GIVEN_UP_PATH, {}).get("ids", ()))
+        self._given_up_ids = latest_ids(stored.get(GIVEN_UP_PATH, {}).get("ids", ()))
         """The latest ids of the tasks and reservations that removed services have given up."""
 
     def on_status_update(
@@ -40,14 +40,14 @@ class StrayTasks:
         task_id = status.task_id
         if status.uuid and status.agent_id:
             yield ef.Acknowledge(task_id, status.agent_id, status.uuid)
-        is_live = runs(status)
+        is_live = is_live_status(status)
         if task_id in self._given_up_ids and is_live:
-            if subscribed and self._killer.begin(task_id, now):
+            if subscribed and self._killer.try_register_kill(task_id, now):
                 yield ef.Kill(task_id, status.agent_id)
                 yield ef.Log(f"killing {task_id}: its service was removed")
         else:
             self.has_seen_unexplained_task |= is_live
-            yield from self._unrecorded.heard(status, now)
+            yield from self._unrecorded.on_status_update(status, now)
 
     def may_belong_to(self, ledger: Ledger) -> bool:
         """Return whether a stray task's id has the prefix of the service with these records."""
@@ -55,5 +55,5 @@ class StrayTasks:
 
     def add_given_up_ids(self, ids: Iterable[str]) -> dict[str, Record | None]:
         """Remember the ids that a removed service has given up. Return the record, by its path."""
-        self._given_up_ids = newest((*self._given_up_ids, *ids))
+        self._given_up_ids = latest_ids((*self._given_up_ids, *ids))
         return {GIVEN_UP_PATH: {"ids": list(self._given_up_ids)}}

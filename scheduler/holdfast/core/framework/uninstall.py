@@ -17,9 +17,9 @@ from holdfast.core.effects import Effect, Log, Teardown, Wipe
 from holdfast.core.framework.view import uninstall_wait_reason
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.records.load import Record, Stored, read_record
-from holdfast.core.records.plan import Phase, Plan, Status, Step
-from holdfast.core.records.uninstall import UNINSTALLING, UNINSTALLING_PATH, Uninstalling
-from holdfast.core.uninstall import DEREGISTER
+from holdfast.core.records.plan import Phase, Plan, PlanStatus, Step
+from holdfast.core.records.uninstall import UNINSTALLING_CODEC, UNINSTALLING_PATH, Uninstalling
+from holdfast.core.uninstall import DEREGISTER_PHASE
 from holdfast.core.view import View
 from holdfast.service.model import Strategy
 
@@ -36,7 +36,7 @@ _LONG_AGO = -1e9
 """A time that makes the next TEARDOWN due immediately."""
 
 
-def uninstalls_many(stored: Stored) -> bool:
+def is_uninstalling_many_services(stored: Stored) -> bool:
     """Return whether the records show the uninstall of a framework that hosts many services."""
     return bool(stored.get(UNINSTALLING_PATH, {}).get(HOSTS_MANY_KEY))
 
@@ -46,7 +46,7 @@ class FrameworkUninstall:
 
     def __init__(self, stored: Stored, hosts_many: bool) -> None:
         """Read the state from the framework's records. Raises BadRecord."""
-        self.record = read_record(stored, UNINSTALLING_PATH, UNINSTALLING.from_json)
+        self.record = read_record(stored, UNINSTALLING_PATH, UNINSTALLING_CODEC.from_json)
         """How far the uninstall is. None if it has not begun."""
         self._hosts_many = hosts_many
         self._stored_record = self.record
@@ -72,7 +72,7 @@ class FrameworkUninstall:
         if self.record is None or self.record == self._stored_record:
             return {}
         self._stored_record = self.record
-        data = {**UNINSTALLING.to_json(self.record), HOSTS_MANY_KEY: self._hosts_many}
+        data = {**UNINSTALLING_CODEC.to_json(self.record), HOSTS_MANY_KEY: self._hosts_many}
         return {UNINSTALLING_PATH: data}
 
     def on_subscribed(self) -> None:
@@ -127,7 +127,7 @@ class FrameworkUninstall:
         service_steps = tuple(_service_step(name, view) for name, view in sorted(views.items()))
         phases = (
             Phase(SERVICES_PHASE, Strategy.PARALLEL, service_steps),
-            Phase(DEREGISTER, Strategy.SERIAL, (_deregister_step(self.record),)),
+            Phase(DEREGISTER_PHASE, Strategy.SERIAL, (_deregister_step(self.record),)),
         )
         return Plan(DEPLOY, Strategy.SERIAL, phases)
 
@@ -136,16 +136,16 @@ def _service_step(name: str, view: View) -> Step:
     """Return the plan step that shows the uninstall of one service."""
     step_name = f"uninstall-{name}"
     if view.uninstalling is not None and view.uninstalling.deregistering:
-        return Step(step_name, name, (), Status.COMPLETE, "")
-    return Step(step_name, name, (), Status.IN_PROGRESS, uninstall_wait_reason(view))
+        return Step(step_name, name, (), PlanStatus.COMPLETE, "")
+    return Step(step_name, name, (), PlanStatus.IN_PROGRESS, uninstall_wait_reason(view))
 
 
 def _deregister_step(record: Uninstalling) -> Step:
     """Return the plan step that shows stages 2 and 3."""
     if record.done:
-        status, message = Status.COMPLETE, "nothing is left"
+        status, message = PlanStatus.COMPLETE, "nothing is left"
     elif record.deregistering:
-        status, message = Status.IN_PROGRESS, "no service is left"
+        status, message = PlanStatus.IN_PROGRESS, "no service is left"
     else:
-        status, message = Status.PENDING, "it waits until all services are removed"
+        status, message = PlanStatus.PENDING, "it waits until all services are removed"
     return Step("deregister", "", (), status, message)

@@ -33,28 +33,28 @@ class FrameworkView:
     """The snapshot of each service."""
     hosted: Mapping[str, Hosted]
     """The text of the svc.yml of each service that an operator has added."""
-    held: frozenset[str]
+    waiting_to_deploy: frozenset[str]
     """The new services that get no offers yet, because only a limited number may deploy at once."""
     uninstall: Plan | None = None
     """The progress of the framework's uninstall. None if it is not being uninstalled."""
     removed: Mapping[str, Uninstalling] = field(default_factory=dict)
     """The final uninstall record of the latest services that this scheduler process has removed."""
-    policy: Policy = DEFAULT_POLICY
+    admission_policy: Policy = DEFAULT_POLICY
     """What the definition (the svc.yml) of a new service may do."""
-    definitions: object = field(default_factory=object, compare=False)
+    definitions_token: object = field(default_factory=object, compare=False)
     """A token for caches. Two snapshots with the same token have the same stored definitions."""
-    heard_until: float = inf
+    confirmed_until: float = inf
     """The time up to which all services have provably processed every event of the master."""
     master_version: Version = ()
     """The version of the leading master. It is empty while there is no subscription."""
 
     @property
-    def classes(self) -> dict[str, str]:
+    def data_classes(self) -> dict[str, str]:
         """The data class that the operator's policy gives each service.
 
         The key is the service's name without outer slashes.
         """
-        return data_classes_of(self.services, self.policy.site or NO_POLICY)
+        return data_classes_of(self.services, self.admission_policy.site or NO_POLICY)
 
 
 def with_removed_service(

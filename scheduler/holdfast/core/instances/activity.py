@@ -16,44 +16,46 @@ from collections.abc import Container, Iterable, Mapping
 from functools import cache
 from typing import NamedTuple
 
-from holdfast.core.instances.activity_signs import Records
+from holdfast.core.instances.activity_signs import ActivityRecords
 from holdfast.core.instances.activity_table import (
     CANCEL,
-    LASTING,
+    LASTING_ACTIVITIES,
     NEEDS_STEPS,
     REFUSE,
     TABLE,
     WAIT,
     Activity,
-    Answer,
+    ActivityResponse,
 )
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.service.instance_names import type_and_index
 
-HELD_UP = (WAIT, REFUSE)
+BLOCKING_RESPONSES = (WAIT, REFUSE)
 """The responses that keep an operation from going on."""
 
-EVERY = "*"
+ALL_INSTANCES = "*"
 """The key in an announcement for all instances that have no description of their own."""
 
 
-class UnderWay(NamedTuple):
+class OngoingActivity(NamedTuple):
     """One activity that is under way for one instance."""
 
     activity: Activity
     """The activity."""
     name: str
     """The name of the instance."""
-    words: str
+    description: str
     """A sentence for operators. The placeholder `{it}` stands for the instance."""
 
-    def about(self, subject: str = "it") -> str:
+    def describe(self, subject: str = "it") -> str:
         """Return the sentence, with `subject` in place of the placeholder."""
-        return self.words.replace("{it}", subject)
+        return self.description.replace("{it}", subject)
 
 
-def activities(records: Records, name: str, among: Iterable[Activity] = LASTING) -> list[UnderWay]:
+def activities(
+    records: ActivityRecords, name: str, among: Iterable[Activity] = LASTING_ACTIVITIES
+) -> list[OngoingActivity]:
     """Return the activities out of `among` that are under way for the instance, in that order."""
     pod = records.pods.get(name) or Pod(*type_and_index(name))
     under_way = []
@@ -63,9 +65,9 @@ def activities(records: Records, name: str, among: Iterable[Activity] = LASTING)
             description = sign(records, pod)
         else:
             announced = records.announced.get(activity.name, {})
-            description = announced.get(name, announced.get(EVERY, ""))
+            description = announced.get(name, announced.get(ALL_INSTANCES, ""))
         if description:
-            under_way.append(UnderWay(activity, name, description))
+            under_way.append(OngoingActivity(activity, name, description))
     return under_way
 
 
@@ -82,8 +84,8 @@ def announce(ledger: Ledger, activity: Activity, descriptions: Mapping[str, str]
         return
     ledger.announced = {**ledger.announced, activity.name: dict(descriptions)}
     released = sorted(previous.keys() - descriptions.keys())
-    for name in ledger.instance_names() if EVERY in released else released:
-        ledger.changes.look_again(name)
+    for name in ledger.instance_names() if ALL_INSTANCES in released else released:
+        ledger.changes.mark_changed(name)
 
 
 def operations_need_steps(ledger: Ledger) -> bool:
@@ -97,24 +99,26 @@ def operations_need_steps(ledger: Ledger) -> bool:
 
 
 @cache
-def met_with(asker: Activity, *responses: Answer) -> tuple[Activity, ...]:
+def activities_causing(asker: Activity, *responses: ActivityResponse) -> tuple[Activity, ...]:
     """Return the activities to which `asker` has one of these responses in the table."""
-    return tuple(other for other in LASTING if TABLE.get((asker.name, other.name)) in responses)
+    return tuple(
+        other for other in LASTING_ACTIVITIES if TABLE.get((asker.name, other.name)) in responses
+    )
 
 
-def passes(asker: Activity, other: Activity) -> bool:
+def may_overtake(asker: Activity, other: Activity) -> bool:
     """Return whether `asker` is a repair that need not wait for `other` while an instance fails."""
     return asker.value.repairs and other.value.gives_way
 
 
-def obstacle(
-    records: Records,
+def why_blocked(
+    records: ActivityRecords,
     asker: Activity,
     name: str,
-    *responses: Answer,
-    but: Container[Activity] = (),
+    *responses: ActivityResponse,
+    ignored: Container[Activity] = (),
     subject: str = "it",
-    stalled: bool = False,
+    instance_fails: bool = False,
 ) -> str:
     """Return why the operation `asker` must leave the instance alone now; "" if it may go on.
 
@@ -125,15 +129,19 @@ def obstacle(
     `instance_fails` means that the activities of the instance may never end, so that a repair
     overtakes them.
     """
-    blockers = (other for other in met_with(asker, *(responses or HELD_UP)) if other not in but)
-    if stalled:
-        blockers = (other for other in blockers if not passes(asker, other))
+    blockers = (
+        other
+        for other in activities_causing(asker, *(responses or BLOCKING_RESPONSES))
+        if other not in ignored
+    )
+    if instance_fails:
+        blockers = (other for other in blockers if not may_overtake(asker, other))
     under_way = activities(records, name, blockers)
-    return under_way[0].about(subject) if under_way else ""
+    return under_way[0].describe(subject) if under_way else ""
 
 
-def cancelled_by(
-    records: Records, activity: Activity, name: str, but: Container[Activity] = ()
+def why_cancelled(
+    records: ActivityRecords, activity: Activity, name: str, ignored: Container[Activity] = ()
 ) -> str:
     """Return the description of another activity that cancels `activity`; "" if none does.
 
@@ -141,21 +149,21 @@ def cancelled_by(
     """
     cancelling = (
         other
-        for other in LASTING
-        if TABLE.get((other.name, activity.name)) is CANCEL and other not in but
+        for other in LASTING_ACTIVITIES
+        if TABLE.get((other.name, activity.name)) is CANCEL and other not in ignored
     )
     under_way = activities(records, name, cancelling)
-    return under_way[0].about() if under_way else ""
+    return under_way[0].describe() if under_way else ""
 
 
-class Anywhere:
+class ServiceWideBlockers:
     """The activities, on any instance, that block an operation on the entire service.
 
     An automatic plan is such an operation. The results are cached, and only the instances whose
     records have changed are inspected again.
     """
 
-    def __init__(self, ledger: Ledger, asker: Activity, but: Container[Activity] = ()) -> None:
+    def __init__(self, ledger: Ledger, asker: Activity, ignored: Container[Activity] = ()) -> None:
         """Track the blockers of the operation `asker`, except the `ignored` activities."""
         self._ledger = ledger
         self._changes = ledger.changes.follow()
@@ -163,11 +171,13 @@ class Anywhere:
         self._asker = asker
         """The operation that may be blocked."""
         self._descriptions: dict[Activity, dict[str, str]] = {
-            activity: {} for activity in met_with(asker, *HELD_UP) if activity not in but
+            activity: {}
+            for activity in activities_causing(asker, *BLOCKING_RESPONSES)
+            if activity not in ignored
         }
         """For each blocking activity, its description by the name of each instance that has it."""
 
-    def obstacle(self, stalled: bool = False) -> str:
+    def why_blocked(self, instance_fails: bool = False) -> str:
         """Return the description of the first blocking activity; "" if the operation may go on.
 
         `instance_fails` means that an instance fails, so that a repair overtakes some activities.
@@ -179,12 +189,12 @@ class Anywhere:
             descriptions = ledger.announced.get(activity.name, cached)
             if not descriptions:
                 continue
-            if stalled and passes(self._asker, activity):
+            if instance_fails and may_overtake(self._asker, activity):
                 continue
             # Prefer to name the instance whose turn it is to be decommissioned.
-            leaving = ledger.leaving()
+            leaving = ledger.next_to_decommission()
             name = leaving.name if leaving and leaving.name in descriptions else min(descriptions)
-            return UnderWay(activity, name, descriptions[name]).about(name)
+            return OngoingActivity(activity, name, descriptions[name]).describe(name)
         return ""
 
     def _inspect_changed_instances(self) -> None:
@@ -194,5 +204,5 @@ class Anywhere:
             if name not in self._ledger.pods:
                 continue
             for under_way in activities(self._ledger, name, self._descriptions):
-                self._descriptions[under_way.activity][name] = under_way.words
+                self._descriptions[under_way.activity][name] = under_way.description
         self._changes.clear()

@@ -25,13 +25,13 @@ from enum import Enum
 from typing import NamedTuple
 
 from holdfast.core.instances import activity_signs as signs
-from holdfast.core.instances.activity_signs import Records
+from holdfast.core.instances.activity_signs import ActivityRecords
 from holdfast.core.instances.ownership import is_adopting
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 
 
-class Answer(Enum):
+class ActivityResponse(Enum):
     """The response of an operation to another activity that is under way."""
 
     GO = "goes on"
@@ -46,7 +46,7 @@ class Answer(Enum):
     """The operation goes on, and the other activity must end."""
 
 
-GO, WAIT, REFUSE, AVOID, CANCEL = Answer
+GO, WAIT, REFUSE, AVOID, CANCEL = ActivityResponse
 
 REST = "*"
 """Stands for all activities that are listed further up, except in pairs that some row names."""
@@ -59,18 +59,18 @@ _AS_PLANNED_STOP = {WAIT: "MAINTENANCE MOVE_STOP SWITCHOVER DRILL", GO: REST}
 
 
 @dataclass(frozen=True, eq=False)
-class Row:
+class ActivityRow:
     """The definition of one activity."""
 
     title: str
     """The name of the activity in the manual."""
-    sign: Callable[[Records, Pod], str] | None = None
+    sign: Callable[[ActivityRecords, Pod], str] | None = None
     """Describes the activity if the records show it for an instance, and otherwise returns "".
     An activity without a sign is under way where its code has announced it."""
-    does: Mapping[Answer, str] | None = None
+    responds: Mapping[ActivityResponse, str] | None = None
     """For each response of this activity, the names of the other activities that cause it, with
     spaces between them. None if this activity never checks for others."""
-    others: Mapping[Answer, str] | None = None
+    others_respond: Mapping[ActivityResponse, str] | None = None
     """For each response to this activity, the names of the other activities that respond so.
     None if this activity never counts as under way."""
     keeps_down: bool = False
@@ -92,183 +92,199 @@ class Row:
 class Activity(Enum):
     """The rows of the table. If several activities block an operation, the first one is shown."""
 
-    DECOMMISSION = Row(
+    DECOMMISSION = ActivityRow(
         "decommission",
         signs.decommission,
-        does={CANCEL: "MOVE"},
-        others={},
+        responds={CANCEL: "MOVE"},
+        others_respond={},
         gives_way=True,
         needs_steps=signs.any_decommission,
     )
     """The removal of an instance that svc.yml no longer asks for."""
-    LAST_STEPS = Row(
+    LAST_STEPS = ActivityRow(
         "task of the plan `decommission`",
         signs.decommission_task,
-        does={WAIT: "RESTORE REPLACE PREPARATION CLEANUP", GO: REST},
-        others=GO_ON,
+        responds={WAIT: "RESTORE REPLACE PREPARATION CLEANUP", GO: REST},
+        others_respond=GO_ON,
     )
     """A one-off task that prepares an instance for its removal."""
-    RESTORE = Row(
+    RESTORE = ActivityRow(
         "restore",
         signs.restore,
-        does={REFUSE: "SWITCHOVER DRILL", CANCEL: "MOVE", GO: REST},
-        others=GO_ON,
+        responds={REFUSE: "SWITCHOVER DRILL", CANCEL: "MOVE", GO: REST},
+        others_respond=GO_ON,
         new_data=True,
         repairs=True,
         gives_way=True,
     )
     """An instance gets new volumes, which are filled from a backup."""
-    REPLACE = Row(
+    REPLACE = ActivityRow(
         "replacement",
         signs.replace,
-        does={REFUSE: "SWITCHOVER DRILL", CANCEL: "MOVE", GO: REST},
-        others=GO_ON,
+        responds={REFUSE: "SWITCHOVER DRILL", CANCEL: "MOVE", GO: REST},
+        others_respond=GO_ON,
         new_data=True,
         repairs=True,
     )
     """An instance starts anew with empty volumes."""
-    BACKUP = Row(
+    BACKUP = ActivityRow(
         "backup",
         signs.backup,
-        does={REFUSE: "RESTORE REPLACE PAUSE", GO: REST},
-        others=GO_ON,
+        responds={REFUSE: "RESTORE REPLACE PAUSE", GO: REST},
+        others_respond=GO_ON,
         needs_steps=signs.any_backup_turn,
     )
     """A backup of an instance, or a test restore."""
-    BACKUP_STOP = Row(
+    BACKUP_STOP = ActivityRow(
         "stop for a backup",
         signs.backup_stop,
-        does={WAIT: "JOB SWITCHOVER DRILL", GO: REST},
-        others=GO_ON,
+        responds={WAIT: "JOB SWITCHOVER DRILL", GO: REST},
+        others_respond=GO_ON,
         keeps_down=True,
     )
     """An instance is stopped so that a backup can read its data."""
-    STOP = Row("any stop", signs.stop, others=GO_ON)
+    STOP = ActivityRow("any stop", signs.stop, others_respond=GO_ON)
     """A task of the instance is being killed, for whatever reason."""
-    JOB = Row("one-off task", signs.job, others=GO_ON, gives_way=True)
+    JOB = ActivityRow("one-off task", signs.job, others_respond=GO_ON, gives_way=True)
     """Any task that ends by itself."""
-    PREPARATION = Row("one-off task of a deployment", signs.preparation, others=GO_ON)
+    PREPARATION = ActivityRow(
+        "one-off task of a deployment", signs.preparation, others_respond=GO_ON
+    )
     """A one-off task that prepares data, for example by formatting a volume."""
-    MANUAL_JOB = Row("one-off task of a plan without triggers", signs.manual_job, others=GO_ON)
+    MANUAL_JOB = ActivityRow(
+        "one-off task of a plan without triggers", signs.manual_job, others_respond=GO_ON
+    )
     """A one-off task of a plan that only operators start."""
-    PAUSE = Row(
-        "pause", signs.pause, does={REFUSE: "SWITCHOVER", GO: REST}, others=GO_ON, keeps_down=True
+    PAUSE = ActivityRow(
+        "pause",
+        signs.pause,
+        responds={REFUSE: "SWITCHOVER", GO: REST},
+        others_respond=GO_ON,
+        keeps_down=True,
     )
     """An operator has paused the instance."""
-    MAINTENANCE = Row(
+    MAINTENANCE = ActivityRow(
         "maintenance",
         signs.maintenance,
-        does={WAIT: "SWITCHOVER DRILL", GO: REST},
-        others=GO_ON,
+        responds={WAIT: "SWITCHOVER DRILL", GO: REST},
+        others_respond=GO_ON,
         keeps_down=True,
     )
     """The host of the instance is in maintenance."""
-    OWED_RESTART = Row(
+    OWED_RESTART = ActivityRow(
         "restart for `after-replace`",
         signs.owed_restart,
-        does=_AS_PLANNED_STOP,
-        others=GO_ON,
+        responds=_AS_PLANNED_STOP,
+        others_respond=GO_ON,
         gives_way=True,
     )
     """A pending restart, because an instance on which this instance depends was replaced."""
-    RESIZE = Row(
+    RESIZE = ActivityRow(
         "restart for a resize",
         signs.resize,
-        does={
+        responds={
             WAIT: "LAST_STEPS JOB PREPARATION MANUAL_JOB MAINTENANCE MOVE_STOP SWITCHOVER DRILL",
             GO: REST,
         },
-        others=GO_ON,
+        others_respond=GO_ON,
         repairs=True,
     )
     """A pending restart that changes the size of a volume."""
-    MOVE_STOP = Row("stop for a move", signs.move_stop, others=GO_ON, keeps_down=True)
+    MOVE_STOP = ActivityRow(
+        "stop for a move", signs.move_stop, others_respond=GO_ON, keeps_down=True
+    )
     """The last stage of a move, in which the instance is stopped."""
-    MOVE = Row(
+    MOVE = ActivityRow(
         "move",
         signs.move,
-        does={
+        responds={
             REFUSE: "DECOMMISSION RESTORE REPLACE",
             WAIT: "BACKUP_STOP STOP JOB SWITCHOVER DRILL",
             GO: REST,
         },
-        others=GO_ON,
+        others_respond=GO_ON,
         cancellable=True,
         needs_steps=signs.any_move,
     )
     """An instance moves to another agent with its data."""
-    RENEWAL = Row(
+    RENEWAL = ActivityRow(
         "renewal of a certificate",
-        does={WAIT: "STOP JOB PAUSE UPDATE SWITCHOVER DRILL", GO: REST},
-        others=GO_ON,
+        responds={WAIT: "STOP JOB PAUSE UPDATE SWITCHOVER DRILL", GO: REST},
+        others_respond=GO_ON,
     )
     """A pending restart that gives an instance a new certificate. It is announced."""
-    UPDATE = Row(
+    UPDATE = ActivityRow(
         "update",
         signs.update,
-        does=_AS_PLANNED_STOP,
-        others=GO_ON,
+        responds=_AS_PLANNED_STOP,
+        others_respond=GO_ON,
         repairs=True,
         gives_way=True,
         needs_steps=signs.any_update,
     )
     """The service is changing to a new version of svc.yml, or is being deployed at first."""
-    SWITCHOVER = Row(
+    SWITCHOVER = ActivityRow(
         "switchover",
         signs.switchover,
-        does={
+        responds={
             REFUSE: "STOP PAUSE MAINTENANCE",
             AVOID: "OWED_RESTART RESIZE MOVE RENEWAL UPDATE",
             GO: REST,
         },
-        others=GO_ON,
+        others_respond=GO_ON,
         gives_way=True,
     )
     """The leader of the service hands the lead to another instance of its pod type."""
-    DRILL = Row("drill", does={GO: "RENEWAL", REFUSE: REST}, others=GO_ON)
+    DRILL = ActivityRow("drill", responds={GO: "RENEWAL", REFUSE: REST}, others_respond=GO_ON)
     """A failure that is caused on purpose, as a test. It is announced."""
-    FILLED = Row("volume filled by a drill", others=GO_ON)
+    FILLED = ActivityRow("volume filled by a drill", others_respond=GO_ON)
     """A drill has filled a volume of the instance on purpose. It is announced."""
-    CLEANUP = Row("task of an `after-growth` plan", others=GO_ON)
+    CLEANUP = ActivityRow("task of an `after-growth` plan", others_respond=GO_ON)
     """A task of a plan that cleans up after instances were added. It is announced."""
-    DRILL_END = Row("end of a drill", does={WAIT: "RESTORE REPLACE OWED_RESTART RESIZE", GO: REST})
+    DRILL_END = ActivityRow(
+        "end of a drill", responds={WAIT: "RESTORE REPLACE OWED_RESTART RESIZE", GO: REST}
+    )
     """A drill waits for the service to recover before it ends."""
-    URGENT_RENEWAL = Row(
-        "urgent renewal", does={WAIT: "STOP PAUSE UPDATE SWITCHOVER DRILL", GO: REST}
+    URGENT_RENEWAL = ActivityRow(
+        "urgent renewal", responds={WAIT: "STOP PAUSE UPDATE SWITCHOVER DRILL", GO: REST}
     )
     """The renewal of a certificate that cannot wait for one-off tasks."""
-    RESTART = Row("`pod restart`", does={REFUSE: "SWITCHOVER DRILL", GO: REST}, repairs=True)
+    RESTART = ActivityRow(
+        "`pod restart`", responds={REFUSE: "SWITCHOVER DRILL", GO: REST}, repairs=True
+    )
     """An operator restarts an instance."""
-    PLAN_STOP = Row("stop by a plan of svc.yml", does=_AS_PLANNED_STOP)
+    PLAN_STOP = ActivityRow("stop by a plan of svc.yml", responds=_AS_PLANNED_STOP)
     """A custom plan stops tasks of an instance."""
-    AUTOMATIC_PLAN = Row(
-        "automatic plan", does={WAIT: "DECOMMISSION LAST_STEPS RESTORE UPDATE", GO: REST}
+    AUTOMATIC_PLAN = ActivityRow(
+        "automatic plan", responds={WAIT: "DECOMMISSION LAST_STEPS RESTORE UPDATE", GO: REST}
     )
     """A trigger, such as a schedule, starts a custom plan."""
-    GROWTH_RUN = Row(
-        "`plan start` of an `after-growth` plan", does={WAIT: "LAST_STEPS RESTORE", GO: REST}
+    GROWTH_RUN = ActivityRow(
+        "`plan start` of an `after-growth` plan", responds={WAIT: "LAST_STEPS RESTORE", GO: REST}
     )
     """An operator starts a plan that cleans up after instances were added."""
-    CHANGE_PLAN = Row(
+    CHANGE_PLAN = ActivityRow(
         "plan with only `after-change` that stops no server",
-        does={WAIT: "DECOMMISSION RESTORE UPDATE", GO: REST},
+        responds={WAIT: "DECOMMISSION RESTORE UPDATE", GO: REST},
         repairs=True,
     )
     """A change of the service starts a plan that leaves the servers running."""
-    GROWTH_RULE = Row(
-        "automatic growth", does={WAIT: "OWED_RESTART RESIZE DRILL FILLED", GO: REST}, repairs=True
+    GROWTH_RULE = ActivityRow(
+        "automatic growth",
+        responds={WAIT: "OWED_RESTART RESIZE DRILL FILLED", GO: REST},
+        repairs=True,
     )
     """A rule of svc.yml enlarges a volume that is getting full."""
-    REPOSITORY_CHECK = Row(
+    REPOSITORY_CHECK = ActivityRow(
         "check before a backup or restore",
-        does={REFUSE: "DECOMMISSION RESTORE REPLACE PAUSE MAINTENANCE", GO: REST},
+        responds={REFUSE: "DECOMMISSION RESTORE REPLACE PAUSE MAINTENANCE", GO: REST},
     )
     """An agent tests whether it reaches the backup repository."""
-    ADOPTION = Row(
+    ADOPTION = ActivityRow(
         "unfinished adoption",
         signs.adoption,
-        does={WAIT: "BACKUP BACKUP_STOP JOB MAINTENANCE SWITCHOVER", GO: REST},
-        others={
+        responds={WAIT: "BACKUP BACKUP_STOP JOB MAINTENANCE SWITCHOVER", GO: REST},
+        others_respond={
             REFUSE: "DECOMMISSION RESTORE REPLACE RESIZE MOVE DRILL",
             WAIT: "GROWTH_RULE",
             GO: REST,
@@ -276,10 +292,10 @@ class Activity(Enum):
         needs_steps=is_adopting,
     )
     """An instance is being taken over from dcos-commons or Marathon, and may be given back."""
-    OLD_SCHEDULER = Row(
+    OLD_SCHEDULER = ActivityRow(
         "instance that is not adopted",
         signs.old_scheduler,
-        others={
+        others_respond={
             REFUSE: "BACKUP PAUSE MAINTENANCE SWITCHOVER RESTART REPOSITORY_CHECK",
             WAIT: "AUTOMATIC_PLAN CHANGE_PLAN",
             GO: REST,
@@ -293,22 +309,22 @@ class _Cell(NamedTuple):
 
     pair: tuple[str, str]
     """The name of the activity that wants to begin, and the name of the activity under way."""
-    response: Answer
+    response: ActivityResponse
     """The response of the first activity to the second."""
     is_explicit: bool
     """Whether the row names the other activity. Otherwise the cell comes from REST."""
 
 
-def cells(rows: Mapping[str, Row]) -> dict[tuple[str, str], Answer]:
+def build_table(rows: Mapping[str, ActivityRow]) -> dict[tuple[str, str], ActivityResponse]:
     """Return the response for each pair (activity that wants to begin, activity under way).
 
     An explicit cell takes precedence over one from REST. Raise ValueError for a faulty table.
     """
-    askers = [name for name, row in rows.items() if row.does is not None]
-    lasting = [name for name, row in rows.items() if row.others is not None]
+    askers = [name for name, row in rows.items() if row.responds is not None]
+    lasting = [name for name, row in rows.items() if row.others_respond is not None]
     pairs = [(asker, other) for asker in askers for other in lasting if asker != other]
-    explicit: dict[tuple[str, str], Answer] = {}
-    defaults: dict[tuple[str, str], Answer] = {}
+    explicit: dict[tuple[str, str], ActivityResponse] = {}
+    defaults: dict[tuple[str, str], ActivityResponse] = {}
     for pair, response, is_explicit in _cells_of(rows):
         if is_explicit and (pair in explicit or pair not in pairs):
             raise ValueError(f"the cell {pair} does not exist, or has two answers")
@@ -325,7 +341,7 @@ def cells(rows: Mapping[str, Row]) -> dict[tuple[str, str], Answer]:
     return {pair: responses[pair] for pair in pairs}
 
 
-def _cells_of(rows: Mapping[str, Row]) -> Iterator[_Cell]:
+def _cells_of(rows: Mapping[str, ActivityRow]) -> Iterator[_Cell]:
     """Yield each cell that a row defines."""
     names_above: list[str] = []
 
@@ -333,25 +349,27 @@ def _cells_of(rows: Mapping[str, Row]) -> Iterator[_Cell]:
         return names_above if names == REST else names.split()
 
     for name, row in rows.items():
-        for response, names in (row.does or {}).items():
+        for response, names in (row.responds or {}).items():
             for under_way in expand(names):
                 yield _Cell((name, under_way), response, names != REST)
-        for response, names in (row.others or {}).items():
+        for response, names in (row.others_respond or {}).items():
             for asker in expand(names):
                 yield _Cell((asker, name), response, names != REST)
         names_above.append(name)
 
 
-TABLE = cells({activity.name: activity.value for activity in Activity})
+TABLE = build_table({activity.name: activity.value for activity in Activity})
 """The response by the names of the activity that wants to begin and of the activity under way."""
 
-LASTING = tuple(activity for activity in Activity if activity.value.others is not None)
+LASTING_ACTIVITIES = tuple(
+    activity for activity in Activity if activity.value.others_respond is not None
+)
 """The activities that can be under way. The others only check for these before they act."""
 
 KEEPING_DOWN = tuple(activity for activity in Activity if activity.value.keeps_down)
 """The activities during which an instance is down on purpose."""
 
-NEW_DATA = tuple(activity for activity in Activity if activity.value.new_data)
+NEW_DATA_ACTIVITIES = tuple(activity for activity in Activity if activity.value.new_data)
 """The activities in which an instance has left its data for other data."""
 
 NEEDS_STEPS = tuple(
@@ -359,7 +377,7 @@ NEEDS_STEPS = tuple(
 )
 """The tests for whether an activity is under way that needs the core to run frequently."""
 
-OF_PEERS = (Activity.SWITCHOVER, Activity.DRILL)
+CHECKED_BY_GATE = (Activity.SWITCHOVER, Activity.DRILL)
 """The activities that only hold up the stop of a serving instance.
 
 Operations ignore these in their own checks, because `disruption/gate.py` checks them at the stop.

@@ -13,7 +13,9 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 
 
-def owe_restarts(ledger: Ledger, replaced: Pod, event: str = "was replaced") -> list[str]:
+def mark_dependents_for_restart(
+    ledger: Ledger, replaced: Pod, event: str = "was replaced"
+) -> list[str]:
     """Mark the launched instances that depend on `replaced` for a restart, and return their names.
 
     `event` says what happened to `replaced`, for the reason that operators see.
@@ -31,6 +33,6 @@ def owe_restarts(ledger: Ledger, replaced: Pod, event: str = "was replaced") -> 
         if pod is None or pod.type not in types_to_restart:
             continue
         if name != replaced.name and pod.tasks:
-            ledger.put_pod(replace(pod, restart=cause))
+            ledger.put_pod(replace(pod, pending_restart=cause))
             marked_names.append(name)
     return marked_names

@@ -13,14 +13,19 @@ from immutables import Map
 
 from holdfast.core.instances.ownership import is_ours
 from holdfast.core.instances.pod_plans import replace_steps
-from holdfast.core.instances.replace import CREATE
+from holdfast.core.instances.replace import CREATE_HOOK
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.step_status import any_plan_tasks, keeps_failing, planned_tasks, serves
-from holdfast.core.records.task_records import NEVER_STARTED, Task
+from holdfast.core.records.step_status import (
+    any_plan_tasks,
+    is_instance_serving,
+    keeps_failing,
+    planned_tasks,
+)
+from holdfast.core.records.task_records import NEVER_STARTED_STATES, Task
 from holdfast.service.model import Goal, PodSpec
 
-PATIENCE_SECONDS = 300.0
+START_TIMEOUT_SECONDS = 300.0
 """How long an instance may try to start with its old definition, before a pending update applies
 the new definition to it."""
 
@@ -35,41 +40,43 @@ def is_down(ledger: Ledger, pod: Pod) -> bool:
     if not pod.tasks:
         # The record forgets the installation when the plan is restarted or records are lost. The
         # pending hook still shows it: only a first launch waits for the hook `create`.
-        return pod.was_installed or pod.hook != CREATE
-    if pod.replaced is None and all(task.running for task in pod.tasks):
+        return pod.was_installed or pod.pending_hook != CREATE_HOOK
+    if pod.predecessor is None and all(task.running for task in pod.tasks):
         return False
     if _has_open_replace_step(ledger, pod) or _lacks_server_after_replacement(ledger, pod):
         return True
     planned = any_plan_tasks(ledger.service, pod.type, pod.index)
-    return not serves(ledger.spec_of(pod), pod, planned)
+    return not is_instance_serving(ledger.spec_of(pod), pod, planned)
 
 
-def is_recent(pod: Pod) -> bool:
+def is_recently_restarted(pod: Pod) -> bool:
     """Return whether a restarted server runs, but has not been ready for `min-ready-secs` yet.
 
     Until then the instance counts as down for `max-unavailable`.
     """
-    return any(task.proving is not None and task.running for task in pod.servers)
+    return any(task.min_ready_since is not None and task.running for task in pod.servers)
 
 
-def is_broken(ledger: Ledger, pod: Pod) -> bool:
+def has_never_come_up(ledger: Ledger, pod: Pod) -> bool:
     """Return whether an instance that is down has never come up with its current definition.
 
     Recovery would only launch the same definition again, and so cannot help.
     """
     if not pod.tasks:  # it was replaced, perhaps before its deployment was complete
-        return pod.deployed is None
-    if pod.deployed is None and _lacks_server_after_replacement(ledger, pod):
+        return pod.deployed_config_id is None
+    if pod.deployed_config_id is None and _lacks_server_after_replacement(ledger, pod):
         return True
-    return any(not task.running and not has_arrived(ledger, pod.type, task) for task in pod.tasks)
+    return any(
+        not task.running and not has_ever_reached_goal(ledger, pod.type, task) for task in pod.tasks
+    )
 
 
-def fails_as_it_is(ledger: Ledger, pod: Pod, now: float) -> bool:
+def is_old_definition_failing(ledger: Ledger, pod: Pod, now: float) -> bool:
     """Return whether an instance that is down should get no further try with its old definition.
 
     That matters if svc.yml has changed since its launch.
     """
-    failing_from = fails_since(ledger, pod)
+    failing_from = old_definition_deadline(ledger, pod)
     return failing_from is not None and failing_from <= now
 
 
@@ -82,14 +89,14 @@ def fails_to_start(ledger: Ledger, pod: Pod, now: float) -> bool:
         return False
     spec = ledger.spec_of(pod)
     vital_tasks = [task for task in pod.tasks if task.name in spec.vital_tasks]
-    if any(task.stopping or task.paused for task in vital_tasks):
+    if any(task.stop_cause or task.paused for task in vital_tasks):
         return False
     if any(_is_in_crash_loop(spec, task) for task in vital_tasks):
         return True
-    return fails_as_it_is(ledger, pod, now)
+    return is_old_definition_failing(ledger, pod, now)
 
 
-def fails_since(ledger: Ledger, pod: Pod) -> float | None:
+def old_definition_deadline(ledger: Ledger, pod: Pod) -> float | None:
     """Return from when the instance should get no further try with its old definition.
 
     The time may be in the future. The result is None if the instance is paused, or if no vital task
@@ -108,23 +115,25 @@ def fails_since(ledger: Ledger, pod: Pod) -> float | None:
     for task in down_tasks:
         if task.name not in vital_names:
             continue
-        was_stopped = task.dead and task.stopping is not None
-        grace_seconds = 0.0 if _is_in_crash_loop(spec, task) or was_stopped else PATIENCE_SECONDS
+        was_stopped = task.dead and task.stop_cause is not None
+        grace_seconds = (
+            0.0 if _is_in_crash_loop(spec, task) or was_stopped else START_TIMEOUT_SECONDS
+        )
         deadlines.append(task.since + grace_seconds)
     return min(deadlines, default=None)
 
 
-def has_arrived(ledger: Ledger, pod_type: str, task: Task) -> bool:
+def has_ever_reached_goal(ledger: Ledger, pod_type: str, task: Task) -> bool:
     """Return whether the task has ever reached its goal with the definition that it has now.
 
     Another definition counts too, if it asks the same of this pod type.
     """
-    is_equivalent = ledger.configs.asks_the_same(pod_type, task.config_id)
+    is_equivalent = ledger.configs.comparison_with(pod_type, task.config_id)
     # `reached` is the id of the definition with which the task last reached its goal.
-    return task.reached is not None and is_equivalent(task.reached)
+    return task.goal_reached_under is not None and is_equivalent(task.goal_reached_under)
 
 
-def away_since(pod: Pod, unreachable_agents: Map[str, float]) -> float | None:
+def agent_away_since(pod: Pod, unreachable_agents: Map[str, float]) -> float | None:
     """Return since when the agent of the instance is unreachable or drained; otherwise None.
 
     `unreachable_agents` has the time at which each agent became unreachable, by agent id.
@@ -141,11 +150,11 @@ def away_since(pod: Pod, unreachable_agents: Map[str, float]) -> float | None:
 
 def never_started(pod: Pod) -> bool:
     """Return whether the instance was launched, but no code of its last launch can have run."""
-    return bool(pod.tasks) and all(task.state in NEVER_STARTED for task in pod.tasks)
+    return bool(pod.tasks) and all(task.state in NEVER_STARTED_STATES for task in pod.tasks)
 
 
 def _is_in_crash_loop(spec: PodSpec, task: Task) -> bool:
-    return task.failures > 1 and keeps_failing(spec.task(task.name), task)
+    return task.failure_count > 1 and keeps_failing(spec.task(task.name), task)
 
 
 def _has_open_replace_step(ledger: Ledger, pod: Pod) -> bool:
@@ -153,14 +162,14 @@ def _has_open_replace_step(ledger: Ledger, pod: Pod) -> bool:
     for step in replace_steps(ledger.service, pod):
         for name in step:
             task = pod.task(name)
-            if task is None or not (task.running or task.reached):
+            if task is None or not (task.running or task.goal_reached_under):
                 return True
     return False
 
 
 def _lacks_server_after_replacement(ledger: Ledger, pod: Pod) -> bool:
     """Return whether a replaced instance has a long-running task that no plan has launched yet."""
-    if pod.replaced is None:
+    if pod.predecessor is None:
         return False
     spec = ledger.service.pod(pod.type)
     return any(

@@ -10,19 +10,19 @@ from collections.abc import Container, Mapping
 from dataclasses import replace
 from itertools import islice
 
-from holdfast.core.records.causes import LEFT_TO_PEERS, SHARED, Cause
+from holdfast.core.records.causes import CODES_RELYING_ON_PEERS, PEERS_HAVE_COPY, Cause
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.step_status import any_plan_tasks, serves
+from holdfast.core.records.step_status import any_plan_tasks, is_instance_serving
 from holdfast.service.model import PodSpec
 
 
 def has_copy(pod: Pod) -> bool:
     """Return whether the instance has been deployed, and is not being replaced or restored."""
-    return pod.deployed is not None and pod.replaced is None
+    return pod.deployed_config_id is not None and pod.predecessor is None
 
 
-def serving(spec: PodSpec, pods: Mapping[str, Pod], down: Container[str]) -> int:
+def count_serving_copies(spec: PodSpec, pods: Mapping[str, Pod], down: Container[str]) -> int:
     """Count the instances of the pod type that are not `down` and have a copy of the data."""
     count = 0
     for index in range(spec.count):
@@ -35,7 +35,9 @@ def serving(spec: PodSpec, pods: Mapping[str, Pod], down: Container[str]) -> int
     return count
 
 
-def others_serving(spec: PodSpec, pods: Mapping[str, Pod], down: Container[str], name: str) -> int:
+def count_serving_peers(
+    spec: PodSpec, pods: Mapping[str, Pod], down: Container[str], name: str
+) -> int:
     """Count the instances other than `name` that are not `down` and have a copy of the data.
 
     The count stops at `min-serving-copies`. That is enough for `why_may_be_only_copy`, and saves a
@@ -47,7 +49,7 @@ def others_serving(spec: PodSpec, pods: Mapping[str, Pod], down: Container[str],
     return sum(1 for _ in islice(peers_with_copy, spec.min_serving_copies or 0))
 
 
-def noting_peers(ledger: Ledger, pod: Pod, cause: Cause) -> Cause:
+def with_peer_copy_mark(ledger: Ledger, pod: Pod, cause: Cause) -> Cause:
     """Return `cause`, with a mark if enough other instances serve the data of `pod` right now.
 
     `cause` is the reason why the instance leaves its volumes. It is stored with those volumes, and
@@ -56,7 +58,7 @@ def noting_peers(ledger: Ledger, pod: Pod, cause: Cause) -> Cause:
     spec = next((spec for spec in ledger.service.pods if spec.type == pod.type), None)
     if spec is None or spec.min_serving_copies is None:
         return cause
-    if cause.code not in LEFT_TO_PEERS:  # only some reasons leave the data to the peers
+    if cause.code not in CODES_RELYING_ON_PEERS:  # only some reasons leave the data to the peers
         return cause
     serving_peers = 0
     for index in range(spec.count):
@@ -64,14 +66,14 @@ def noting_peers(ledger: Ledger, pod: Pod, cause: Cause) -> Cause:
         if index == pod.index or peer is None or not peer.tasks or not has_copy(peer):
             continue
         planned = any_plan_tasks(ledger.service, peer.type, peer.index)
-        if serves(ledger.spec_of(peer), peer, planned):
+        if is_instance_serving(ledger.spec_of(peer), peer, planned):
             serving_peers += 1
-    if only_copy(spec, serving_peers):
+    if why_may_be_only_copy(spec, serving_peers):
         return cause
-    return replace(cause, subject=SHARED)
+    return replace(cause, subject=PEERS_HAVE_COPY)
 
 
-def only_copy(spec: PodSpec, serving_peers: int) -> str | None:
+def why_may_be_only_copy(spec: PodSpec, serving_peers: int) -> str | None:
     """Return why an instance may have the only copy of its data, while that many peers serve.
 
     Return None if svc.yml says that the peers have the data too, and enough of them serve.

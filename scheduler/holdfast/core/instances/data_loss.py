@@ -19,12 +19,12 @@ from dataclasses import dataclass, replace
 from immutables import Map
 
 from holdfast.core.errors import Conflict
-from holdfast.core.instances.availability import away_since, never_started
-from holdfast.core.instances.copies import only_copy, others_serving
-from holdfast.core.records.contents import has_only_a_part
+from holdfast.core.instances.availability import agent_away_since, never_started
+from holdfast.core.instances.copies import count_serving_peers, why_may_be_only_copy
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import NO_REPLICAS, Replicas
+from holdfast.core.records.retired_contents import has_only_partial_restore
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ServiceSpec
 
@@ -49,7 +49,7 @@ class DataLoss:
     """The ids of the volumes that have the data."""
     away_since: float | None
     """When the agent became unreachable; None while it is reachable."""
-    only_copy: str | None
+    why_only_copy: str | None
     """Why the volumes may be the only copy; None if enough other instances have the data."""
     replicated: bool = False
     """Whether the volumes are replicated."""
@@ -59,11 +59,11 @@ class DataLoss:
     """If another host offers the same volumes, how to use the volumes there; otherwise ""."""
 
     @property
-    def must_be_named(self) -> bool:
+    def needs_confirmation(self) -> bool:
         """Whether the command must confirm the loss by the name of the instance."""
-        return self.replicated or (self.away_since is not None and self.only_copy is not None)
+        return self.replicated or (self.away_since is not None and self.why_only_copy is not None)
 
-    def words(self, now: float) -> str:
+    def describe(self, now: float) -> str:
         """Return the sentences that an operator should read before agreeing to the replacement."""
         if self.missing:
             return (
@@ -86,12 +86,12 @@ class DataLoss:
                 f", which has been unreachable for {duration(now - self.away_since)} and may come"
                 " back with it"
             )
-        if self.only_copy is None:
+        if self.why_only_copy is None:
             return f"{text}. Enough other running instances have copies of this data."
-        return f"{text}. It may be the only copy: {self.only_copy}."
+        return f"{text}. It may be the only copy: {self.why_only_copy}."
 
 
-def loss_of(
+def loss_by_replacement(
     service: ServiceSpec,
     pods: Mapping[str, Pod],
     down: Collection[str],
@@ -110,21 +110,21 @@ def loss_of(
     if pod is None:
         return None
     reservation = pod.reservation
-    if pod.replicated and not has_only_a_part(pod):
+    if pod.replicated_volume_ids and not has_only_partial_restore(pod):
         return DataLoss(
             pod=name,
             hostname=reservation.hostname if reservation else "",
-            volumes=pod.replicated,
-            away_since=away_since(pod, unreachable_agents),
-            only_copy="its volume is replicated",
+            volumes=pod.replicated_volume_ids,
+            away_since=agent_away_since(pod, unreachable_agents),
+            why_only_copy="its volume is replicated",
             replicated=True,
-            missing=tuple(replicas.lacking(pod.replicated)),
+            missing=tuple(replicas.with_missing_image(pod.replicated_volume_ids)),
         )
     if reservation is None or not reservation.volumes:
         return None
     if not reservation.confirmed and never_started(pod):
         return None  # no task has written to the volumes
-    if has_only_a_part(pod):
+    if has_only_partial_restore(pod):
         return None  # the volumes have nothing but a part of a backup
     spec = next((spec for spec in service.pods if spec.type == type_of(name)), None)
     if spec is None:
@@ -133,13 +133,13 @@ def loss_of(
         pod=name,
         hostname=reservation.hostname,
         volumes=tuple(volume.id for volume in reservation.volumes),
-        away_since=away_since(pod, unreachable_agents),
-        only_copy=only_copy(spec, others_serving(spec, pods, down, name)),
+        away_since=agent_away_since(pod, unreachable_agents),
+        why_only_copy=why_may_be_only_copy(spec, count_serving_peers(spec, pods, down, name)),
         duplicates=duplicates,
     )
 
 
-def put_off(ledger: Ledger, loss: DataLoss | None, now: float) -> str | None:
+def postpone_replacement(ledger: Ledger, loss: DataLoss | None, now: float) -> str | None:
     """Postpone an unconfirmed replacement while the agent with the only copy may still return.
 
     The time of the replacement goes into the instance's record in the ledger. Return the message
@@ -151,8 +151,8 @@ def put_off(ledger: Ledger, loss: DataLoss | None, now: float) -> str | None:
     if loss is None:
         return None
     if loss.replicated or loss.duplicates:
-        refuse_unnamed(loss, (), now)
-    if loss.away_since is None or not loss.must_be_named:
+        refuse_unconfirmed_loss(loss, (), now)
+    if loss.away_since is None or not loss.needs_confirmation:
         return None
     replace_at = loss.away_since + AGENT_RETURN_SECONDS
     if now >= replace_at:
@@ -160,17 +160,19 @@ def put_off(ledger: Ledger, loss: DataLoss | None, now: float) -> str | None:
     ledger.put_pod(replace(ledger.pods[loss.pod], replace_at=replace_at))
     return (
         f"{loss.pod} will be replaced in {duration(replace_at - now)} if its agent is not back by"
-        f" then. {loss.words(now)} {_how_to_confirm(loss.pod)}. To cancel, type `holdfast pod"
+        f" then. {loss.describe(now)} {_how_to_confirm(loss.pod)}. To cancel, type `holdfast pod"
         f" restart {loss.pod}`"
     )
 
 
-def refuse_unnamed(loss: DataLoss | None, confirmed_names: Collection[str], now: float) -> None:
+def refuse_unconfirmed_loss(
+    loss: DataLoss | None, confirmed_names: Collection[str], now: float
+) -> None:
     """Raise Conflict if the loss needs a confirmation, and the operator has not given one."""
-    if loss is None or not loss.must_be_named or loss.pod in confirmed_names:
+    if loss is None or not loss.needs_confirmation or loss.pod in confirmed_names:
         return
     advice = "" if loss.replicated or loss.duplicates else " Wait for the agent."
-    raise Conflict(f"{loss.words(now)} Nothing was changed.{advice} {_how_to_confirm(loss.pod)}")
+    raise Conflict(f"{loss.describe(now)} Nothing was changed.{advice} {_how_to_confirm(loss.pod)}")
 
 
 def _how_to_confirm(name: str) -> str:

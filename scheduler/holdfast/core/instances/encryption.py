@@ -44,7 +44,7 @@ class EncryptionState(StrEnum):
 # -- Comparing volumes with svc.yml ---------------------------------------------------------------
 
 
-def state_of(volume: AnyVolume) -> EncryptionState:
+def encryption_state_of(volume: AnyVolume) -> EncryptionState:
     """Return the state of a volume, whether an instance uses that volume or has left it."""
     if volume.encryption is None:
         return EncryptionState.PLAIN
@@ -52,33 +52,36 @@ def state_of(volume: AnyVolume) -> EncryptionState:
     return EncryptionState.ENCRYPTED if is_proven else EncryptionState.UNPROVEN
 
 
-def spec_of_key(encryption: Encryption | None) -> EncryptionSpec | None:
+def encryption_spec_of(encryption: Encryption | None) -> EncryptionSpec | None:
     """Return the setting of svc.yml that gives a volume this encryption. None means plain."""
     return EncryptionSpec(encryption.secret) if encryption is not None else None
 
 
-def not_as_asked(spec: PodSpec, volumes: Iterable[VolumeT]) -> list[VolumeT]:
+def volumes_with_other_encryption(spec: PodSpec, volumes: Iterable[VolumeT]) -> list[VolumeT]:
     """Return the volumes whose encryption differs from `spec`. Only a copy can change that."""
     wanted_by_path = spec.encryptions
     return [
         volume
         for volume in volumes
         if volume.path in wanted_by_path
-        and spec_of_key(volume.encryption) != wanted_by_path[volume.path]
+        and encryption_spec_of(volume.encryption) != wanted_by_path[volume.path]
     ]
 
 
-def is_left_plain(spec: PodSpec, reservation: Reservation) -> bool:
+def has_unwanted_plain_volume(spec: PodSpec, reservation: Reservation) -> bool:
     """Return whether a volume is plain, although `spec` asks for an encrypted local volume."""
     if not spec.volumes:
         return False
-    return any(volume.encryption is None for volume in not_as_asked(spec, reservation.volumes))
+    return any(
+        volume.encryption is None
+        for volume in volumes_with_other_encryption(spec, reservation.volumes)
+    )
 
 
 # -- Missing keys ---------------------------------------------------------------------------------
 
 
-def to_unlock(
+def volumes_to_unlock(
     volumes: Iterable[VolumeT], spec: PodSpec | None
 ) -> Iterator[tuple[VolumeT, Encryption]]:
     """Yield the existing volumes whose keys a launch of `spec` needs, each with its encryption.
@@ -99,18 +102,18 @@ def to_unlock(
             yield volume, encryption
 
 
-def missing_key(keys: Keys, volumes: Iterable[AnyVolume], spec: PodSpec | None = None) -> str:
+def why_key_missing(keys: Keys, volumes: Iterable[AnyVolume], spec: PodSpec | None = None) -> str:
     """Return which key of an existing volume is missing, and why; "" if no key is missing.
 
     The text continues the phrase "it waits".
     """
-    for volume, encryption in to_unlock(volumes, spec):
+    for volume, encryption in volumes_to_unlock(volumes, spec):
         if why := keys.why_missing(volume.id, encryption):
             return f"for the key of volume {volume.path}: {why}"
     return ""
 
 
-def missing_source(
+def why_no_key_for_new_volume(
     keys: Keys,
     wanted: Iterable[VolumeSpec | ReplicatedVolumeSpec],
     existing: Collection[AnyVolume] = (),
@@ -124,12 +127,12 @@ def missing_source(
             continue
         if any(volume.path == volume_spec.path for volume in existing):
             continue
-        if why := keys.why_no_new(volume_spec.encryption.secret):
+        if why := keys.why_no_new_key(volume_spec.encryption.secret):
             return f"for a key for volume {volume_spec.path}: {why}"
     return ""
 
 
-def key_wait(ledger: Ledger, pod: Pod | None, spec: PodSpec) -> str | None:
+def why_launch_waits_for_key(ledger: Ledger, pod: Pod | None, spec: PodSpec) -> str | None:
     """Return why a launch of `spec` must wait for a key; None if all keys are there.
 
     `pod` is None for an instance that starts with new volumes only.
@@ -140,7 +143,9 @@ def key_wait(ledger: Ledger, pod: Pod | None, spec: PodSpec) -> str | None:
         path = _path_with_unknown_key(pod, volumes)
         if path:
             return f"it waits for its storage, which tells which key volume {path} has"
-    why = missing_key(keys, volumes, spec) or missing_source(keys, spec.all_volumes, volumes)
+    why = why_key_missing(keys, volumes, spec) or why_no_key_for_new_volume(
+        keys, spec.all_volumes, volumes
+    )
     return f"it waits {why}" if why else None
 
 
@@ -162,7 +167,7 @@ def _path_with_unknown_key(pod: Pod, recorded_volumes: Iterable[AnyVolume]) -> s
     return ""
 
 
-def unproven_secret(ledger: Ledger, spec: PodSpec) -> str:
+def why_secret_unproven(ledger: Ledger, spec: PodSpec) -> str:
     """Return why a secret that new volumes of `spec` use may have changed; "" if none may have.
 
     The text continues the phrase "it waits".
@@ -194,7 +199,7 @@ def _runs_or_has_failed_with(ledger: Ledger, pod: Pod, secret: str) -> bool:
     return False
 
 
-def locked_out(keys: Keys, pod: Pod) -> str | None:
+def why_locked_out(keys: Keys, pod: Pod) -> str | None:
     """Return why the instance may be down only because of a key; None if keys are no problem.
 
     No policy replaces such an instance.
@@ -204,7 +209,7 @@ def locked_out(keys: Keys, pod: Pod) -> str | None:
         return f"the key of its volume {shredded[0].path} was shredded, so that data is lost"
     if any(volume.encryption and volume.encryption.fault for volume in volumes):
         return "its executor could not unlock its volumes, and they may have all its data"
-    why = missing_key(keys, volumes)
+    why = why_key_missing(keys, volumes)
     return f"it waits {why}, and its data is kept" if why else None
 
 
@@ -221,7 +226,7 @@ def shredded_volumes(keys: Keys, volumes: Iterable[VolumeT]) -> list[VolumeT]:
 # -- New volumes ----------------------------------------------------------------------------------
 
 
-def as_launched(previous: Pod, reservation: Reservation, spec: PodSpec) -> Reservation:
+def reservation_for_launch(previous: Pod, reservation: Reservation, spec: PodSpec) -> Reservation:
     """Return the reservation to store for a launch of `spec`. `previous` is the record before it.
 
     The result has `used` set if a task may have run on the reservation. It has `from_start` set on
@@ -246,7 +251,7 @@ def as_launched(previous: Pod, reservation: Reservation, spec: PodSpec) -> Reser
     return replace(reservation, volumes=volumes, used=used)
 
 
-def refused_volumes(pod: Pod) -> list[Volume]:
+def unencryptable_volumes(pod: Pod) -> list[Volume]:
     """Return the volumes that the executor found empty, on a disk that does not support encryption.
 
     Only the volumes count without which no task of the instance has ever started on this agent.
@@ -263,7 +268,7 @@ def refused_volumes(pod: Pod) -> list[Volume]:
 
 def cannot_encrypt(pod: Pod) -> bool:
     """Return whether the instance has never run on its agent, because a disk cannot encrypt."""
-    return bool(refused_volumes(pod))
+    return bool(unencryptable_volumes(pod))
 
 
 def keys_to_make(service: str, before: Reservation | None, after: Reservation) -> list[KeepKey]:

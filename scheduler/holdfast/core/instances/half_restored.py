@@ -11,14 +11,14 @@ backup that a mark names, the instance waits for an operator.
 
 from dataclasses import replace
 
-from holdfast.core.instances.homes import former_data
-from holdfast.core.instances.replace import begin_with
+from holdfast.core.instances.homes import retired_before_restore
+from holdfast.core.instances.replace import begin_restore
 from holdfast.core.records.half_restored import (
-    MARKED,
     REPLACES_LABEL,
     RESTORE_LABEL,
+    UNKNOWN_BACKUP,
     is_half_restored,
-    made_for,
+    restore_label_of,
     source_from_text,
     source_to_text,
 )
@@ -38,11 +38,11 @@ def restore_labels(ledger: Ledger, name: str) -> dict[str, str]:
     restored together with this instance. The labels survive a loss of the records.
     """
     pod = ledger.pods.get(name)
-    if pod is None or pod.source is None or not pod.source.snapshot:
+    if pod is None or pod.restore_source is None or not pod.restore_source.snapshot:
         return {}
-    labels = {RESTORE_LABEL: source_to_text(pod.source, ledger.service.name, name)}
+    labels = {RESTORE_LABEL: source_to_text(pod.restore_source, ledger.service.name, name)}
     # A retired reservation is one that an instance has left, and that is kept with its volumes.
-    former = former_data(ledger.retired.values(), ledger.intents, name)
+    former = retired_before_restore(ledger.retired.values(), ledger.destroy_intents, name)
     if former is None:
         return labels
     group = [retired for retired in ledger.retired.values() if retired.group == former.group]
@@ -71,24 +71,24 @@ def restore_again(ledger: Ledger, name: str, mark: str, now: float) -> str | Non
         return None
     if is_half_restored(pod):  # the records know of the restore already
         return None
-    if ledger.rank(name) is None:  # svc.yml no longer asks for the instance
+    if ledger.position_if_wanted(name) is None:  # svc.yml no longer asks for the instance
         return None
 
     spec = ledger.service.pod(pod.type)
     source = _backup_to_restore(ledger, pod, mark)
-    server_has_run = any(task.reached and not spec.ends(task.name) for task in pod.tasks)
-    predecessor = pod.replaced or Predecessor(reservation.ip, reservation.hostname)
-    pod = replace(_with_tasks_reset(pod, spec), replaced=replace(predecessor, source=source))
+    server_has_run = any(task.goal_reached_under and not spec.ends(task.name) for task in pod.tasks)
+    predecessor = pod.predecessor or Predecessor(reservation.ip, reservation.hostname)
+    pod = replace(_with_tasks_reset(pod, spec), predecessor=replace(predecessor, source=source))
     ledger.put_pod(pod)
 
     finding = f"a volume of {name} is half restored"
-    if source == MARKED:  # the placeholder for "no backup may be restored unasked"
+    if source == UNKNOWN_BACKUP:  # the placeholder for "no backup may be restored unasked"
         return f"{finding}. It waits for an operator: see `holdfast explain`"
     if server_has_run:
         # With the placeholder as their source, the kept volumes do not count as a disposable part
         # of that backup.
-        pod = replace(pod, replaced=replace(predecessor, source=MARKED))
-        restore_message = begin_with(ledger, pod, source, lambda: reservation.resource_id, now)
+        pod = replace(pod, predecessor=replace(predecessor, source=UNKNOWN_BACKUP))
+        restore_message = begin_restore(ledger, pod, source, lambda: reservation.resource_id, now)
         return f"{finding}. {restore_message}"
     return f"{finding}. The restore from backup {source.snapshot} begins again"
 
@@ -99,11 +99,22 @@ def _with_tasks_reset(pod: Pod, spec: PodSpec) -> Pod:
     tasks = []
     for task in pod.tasks:
         if task.name in reset_names:
-            task = replace(task, reached=None, run="", failures=0, not_before=0.0, failed=None)
+            task = replace(
+                task,
+                goal_reached_under=None,
+                plan_run="",
+                failure_count=0,
+                backoff_ends_at=0.0,
+                last_failure=None,
+            )
         tasks.append(task)
     # Spared tasks count as done without a launch.
-    spared = {name: config_id for name, config_id in pod.spared.items() if name not in reset_names}
-    return replace(pod, tasks=tuple(tasks), spared=spared)
+    spared = {
+        name: config_id
+        for name, config_id in pod.tasks_counted_as_done.items()
+        if name not in reset_names
+    }
+    return replace(pod, tasks=tuple(tasks), tasks_counted_as_done=spared)
 
 
 def _backup_to_restore(ledger: Ledger, pod: Pod, mark: str) -> BackupSource:
@@ -111,17 +122,17 @@ def _backup_to_restore(ledger: Ledger, pod: Pod, mark: str) -> BackupSource:
     service = ledger.service
     source = source_from_text(mark, service.name, pod.name)
     if source is None or backup_task(source.backup) not in service.backups:
-        return MARKED
+        return UNKNOWN_BACKUP
     # A task must not get the data of another service by writing a mark. Only the scheduler writes
     # the label of a volume, so that label must name the same service.
-    labelled_source = source_from_text(made_for(pod), service.name, pod.name)
+    labelled_source = source_from_text(restore_label_of(pod), service.name, pod.name)
     if source.service and (labelled_source is None or labelled_source.service != source.service):
-        return MARKED
+        return UNKNOWN_BACKUP
     # Some backups go into one instance, from which the others copy the data. While others run,
     # such a restore would found a second cluster beside them.
     spec = service.pod(pod.type)
     if source.fills_others(spec) and _has_running_peer(ledger, pod, spec):
-        return MARKED
+        return UNKNOWN_BACKUP
     return source
 
 

@@ -12,36 +12,36 @@ from collections.abc import Container, Iterable
 from math import inf
 
 from holdfast.core.records.causes import CauseCode
-from holdfast.core.records.pods import Home, Pod, Retired
+from holdfast.core.records.pods import HomeAddress, Pod, Retired
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.mesos.messages import TaskState
 
 
-def home_of(pod: Pod) -> Home | None:
+def home_of(pod: Pod) -> HomeAddress | None:
     """Return where the instance served last; None if it has neither a home nor a reservation.
 
     During a restore, the result stays the home from before that restore.
     """
     reservation = pod.reservation
-    if pod.home is not None or reservation is None:
-        return pod.home
+    if pod.address_before_restore is not None or reservation is None:
+        return pod.address_before_restore
     is_agent_lost = any(
         task.uncertain or task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks
     )
     # On a container network, tasks have an address of their own. The latest launch counts.
-    task_ips = [task.ip for task in sorted(pod.tasks, key=lambda task: task.launched) if task.ip]
+    task_ips = [task.ip for task in sorted(pod.tasks, key=lambda task: task.launched_at) if task.ip]
     ip = task_ips[-1] if task_ips else reservation.ip
-    return Home(reservation.hostname, ip, reservation.ports, awaited=not is_agent_lost)
+    return HomeAddress(reservation.hostname, ip, reservation.ports, awaited=not is_agent_lost)
 
 
-def addresses(home: Home) -> list[str]:
+def addresses(home: HomeAddress) -> list[str]:
     """Return `IP:PORT` for each port, or the IP address alone if there is no port."""
     host = f"[{home.ip}]" if ":" in home.ip else home.ip
     port_numbers = sorted({port.number for port in home.ports})
     return [f"{host}:{number}" for number in port_numbers] or [host]
 
 
-def restored_words(name: str, before: Home, after: Home) -> str:
+def describe_restored_address(name: str, before: HomeAddress, after: HomeAddress) -> str:
     """Return the message that an instance is restored, and whether its address has changed."""
     old = ", ".join(addresses(before))
     new = ", ".join(addresses(after))
@@ -50,7 +50,7 @@ def restored_words(name: str, before: Home, after: Home) -> str:
     return f"{name} is restored. Its address has CHANGED from {old} to {new} on {after.hostname}"
 
 
-def former_data(
+def retired_before_restore(
     all_retired: Iterable[Retired], ids_to_destroy: Container[str], name: str
 ) -> Retired | None:
     """Return the reservation with the volumes that the instance had before its current restore.
@@ -62,7 +62,10 @@ def former_data(
         if retired.pod != name or retired.reason.code is not CauseCode.FROM_BACKUP:
             continue
         # `former` is the instance's record at the time. Skip the volumes of an unfinished restore.
-        if retired.former.source is None and retired.former.home is None:
+        if (
+            retired.former_record.restore_source is None
+            and retired.former_record.address_before_restore is None
+        ):
             candidates.append(retired)
     if not candidates:
         return None
@@ -73,7 +76,9 @@ def former_data(
     return latest
 
 
-def former_replicated(volumes: Iterable[ReplicatedVolume], name: str) -> ReplicatedVolume | None:
+def replicated_before_restore(
+    volumes: Iterable[ReplicatedVolume], name: str
+) -> ReplicatedVolume | None:
     """Return one of the replicated volumes (Ceph images) that the instance had before its restore.
 
     Return None if there are no such volumes, or if one of them is about to be destroyed.

@@ -14,16 +14,16 @@ records of the service, and the *evidence* has the measurements that executors h
 from collections.abc import Iterator
 
 from holdfast.agent.ceph.rules.state import FILES_PER_MB
-from holdfast.core.evidence.known import Evidence
+from holdfast.core.evidence.service_evidence import Evidence
 from holdfast.core.instances.volumes import AnyVolume, volumes_of
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.sizes import OrderedSize, ordered_size, size_key
+from holdfast.core.records.sizes import SizeRequest, requested_size, size_key
 from holdfast.core.records.stored_service import StoredService
 from holdfast.service.model import PodSpec
 
 
-def shortfalls(
+def new_volume_warnings(
     records: StoredService, evidence: Evidence, name: str, copied: bool = False
 ) -> Iterator[str]:
     """Yield a warning for each new volume that would be unencrypted, smaller or short of inodes.
@@ -49,7 +49,7 @@ def shortfalls(
         if volume.encryption is not None and not will_be_encrypted:
             yield f"{subject} is NOT encrypted, because svc.yml no longer asks for that"
 
-        requested_mb = ordered_size(records.sizes, name, volume.path)
+        requested_mb = requested_size(records.sizes, name, volume.path)
         new_mb = max(defined_mb_by_path[volume.path], requested_mb)
         if not is_conversion and _inherits_size(volume, spec):
             new_mb = max(new_mb, int(volume.size_mb))
@@ -61,7 +61,7 @@ def shortfalls(
 
         # The number of inodes of an encrypted replicated volume follows from its size.
         has_inode_limit = will_be_encrypted and spec.data_outlives_agent
-        file_count = files_of(evidence, volume)
+        file_count = count_files(evidence, volume)
         max_files = new_mb * FILES_PER_MB
         if has_inode_limit and file_count > max_files and not copied:
             yield (
@@ -70,9 +70,9 @@ def shortfalls(
             )
 
 
-def warnings(ledger: Ledger, name: str, copied: bool = False) -> str:
+def warnings_suffix(ledger: Ledger, name: str, copied: bool = False) -> str:
     """Return the `new_volume_warnings` as text to append to a reply; "" if there are none."""
-    sentences = shortfalls(ledger, ledger.observed.evidence, name, copied)
+    sentences = new_volume_warnings(ledger, ledger.observed.evidence, name, copied)
     return "".join(f". {sentence}" for sentence in sentences)
 
 
@@ -86,12 +86,12 @@ def next_sizes(ledger: Ledger, name: str, spec: PodSpec) -> dict[str, int]:
     sizes = {}
     for volume_spec in spec.all_volumes:
         path = volume_spec.path
-        requested_mb = ledger.ordered_size(name, path)
+        requested_mb = ledger.requested_size(name, path)
         sizes[path] = max(volume_spec.size_mb, requested_mb, inherited_mb_by_path.get(path, 0))
     return sizes
 
 
-def keep_sizes(ledger: Ledger, pod: Pod) -> None:
+def store_inherited_sizes(ledger: Ledger, pod: Pod) -> None:
     """Store the inherited sizes as requested sizes, before the instance leaves its volumes.
 
     The new volumes need the same room, because the same data comes onto them.
@@ -102,12 +102,12 @@ def keep_sizes(ledger: Ledger, pod: Pod) -> None:
     sizes = next_sizes(ledger, pod.name, spec)
     for volume_spec in spec.all_volumes:
         path = volume_spec.path
-        mb_without_inheritance = max(volume_spec.size_mb, ledger.ordered_size(pod.name, path))
+        mb_without_inheritance = max(volume_spec.size_mb, ledger.requested_size(pod.name, path))
         if sizes[path] > mb_without_inheritance:
-            ledger.put_sizes({size_key(pod.name, path): OrderedSize(sizes[path], 0.0)})
+            ledger.put_sizes({size_key(pod.name, path): SizeRequest(sizes[path], 0.0)})
 
 
-def files_of(evidence: Evidence, volume: AnyVolume) -> int:
+def count_files(evidence: Evidence, volume: AnyVolume) -> int:
     """Return the number of files in a volume; 0 unless it has a measured file system of its own."""
     measurement = evidence.volumes.get(volume.id)
     if measurement is None or not volume.has_own_file_system:

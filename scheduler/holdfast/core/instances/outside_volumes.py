@@ -13,13 +13,15 @@ In both cases the scheduler refuses to stop the instance on purpose, unless an o
 from collections.abc import Container, Sequence
 
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.stored_service import Records
+from holdfast.core.records.stored_service import InstanceRecords
 from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.image_volumes import erased_by_stop, relies_on_image, rescue
 
 
-def why_stop_erases(records: Records, pod: Pod, task_names: Container[str] | None = None) -> str:
+def why_stop_erases(
+    records: InstanceRecords, pod: Pod, task_names: Container[str] | None = None
+) -> str:
     """Return which files a stop of these tasks would erase; "" if it erases none.
 
     Without `task_names`, all tasks of the instance stop.
@@ -28,7 +30,7 @@ def why_stop_erases(records: Records, pod: Pod, task_names: Container[str] | Non
     return _why_image_paths_are_lost(records, pod, tasks) or _why_last_copy(records, pod, tasks)
 
 
-def _why_image_paths_are_lost(records: Records, pod: Pod, tasks: Sequence[Task]) -> str:
+def _why_image_paths_are_lost(records: InstanceRecords, pod: Pod, tasks: Sequence[Task]) -> str:
     """Return in which data paths of its image a running server has no volume; "" if in none.
 
     A pod that only runs its own commands and has no `mounts` may not use the paths of its image at
@@ -47,7 +49,7 @@ def _why_image_paths_are_lost(records: Records, pod: Pod, tasks: Sequence[Task])
     return ""
 
 
-def _why_last_copy(records: Records, pod: Pod, tasks: Sequence[Task]) -> str:
+def _why_last_copy(records: InstanceRecords, pod: Pod, tasks: Sequence[Task]) -> str:
     """Return which server may have the open files of a vanished volume; "" if none may."""
     for volume in pod.local_volumes:
         vanished_at = volume.vanished
@@ -55,8 +57,8 @@ def _why_last_copy(records: Records, pod: Pod, tasks: Sequence[Task]) -> str:
             continue
         for task in tasks:
             is_one_off = records.configs[task.config_id].pod(pod.type).ends(task.name)
-            runs = task.state is TaskState.RUNNING and not (task.stopping or task.paused)
-            if runs and not is_one_off and task.launched < vanished_at:
+            runs = task.state is TaskState.RUNNING and not (task.stop_cause or task.paused)
+            if runs and not is_one_off and task.launched_at < vanished_at:
                 return (
                     f"the directory of volume {volume.path} is gone, so the open files of"
                     f" {task.name} may be the LAST COPY. First put the directory back, or save the"

@@ -22,7 +22,7 @@ def is_ours(pod: Pod) -> bool:
 
     If not, Holdfast must not start the instance, and svc.yml does not describe its running tasks.
     """
-    return pod.adoption is None or not pod.is_foreign
+    return pod.adoption is None or not pod.is_unadopted
 
 
 def why_not_ours(records: StoredService, pod: Pod | None) -> str:
@@ -36,7 +36,11 @@ def why_not_ours(records: StoredService, pod: Pod | None) -> str:
         return ""
     if pod is not None and is_ours(pod):
         return ""
-    state = f"belongs to {adoption.scheduler}" if pod and pod.is_old else "is not adopted"
+    state = (
+        f"belongs to {adoption.scheduler}"
+        if pod and pod.is_run_by_old_scheduler
+        else "is not adopted"
+    )
     return f"{state}: see `holdfast adopt status`"
 
 
@@ -58,7 +62,7 @@ def may_be_given_back(pod: Pod) -> bool:
     return pod.adoption is not None
 
 
-def is_way_back_open(records: StoredService) -> bool:
+def has_adoption_started(records: StoredService) -> bool:
     """Return whether `adopt start` has begun an adoption that has not ended yet."""
     return records.adoption is not None and bool(records.adoption.source)
 
@@ -79,7 +83,7 @@ def with_final_owner(pod: Pod) -> Pod:
     Such *retired* volumes are never adopted or given back. If the old scheduler has the instance,
     the volumes stay with the old scheduler. Otherwise they belong to Holdfast.
     """
-    return pod if pod.is_old else replace(pod, adoption=None)
+    return pod if pod.is_run_by_old_scheduler else replace(pod, adoption=None)
 
 
 def was_never_adopted(former: Pod) -> bool:
@@ -87,7 +91,7 @@ def was_never_adopted(former: Pod) -> bool:
 
     `former` is the record that `with_final_owner` has returned for the volumes.
     """
-    return former.is_old
+    return former.is_run_by_old_scheduler
 
 
 def shares_its_role(records: StoredService) -> bool:
@@ -110,4 +114,4 @@ def awaits_adoption(records: StoredService) -> bool:
 
 def is_deployed_by_adoption(records: StoredService) -> bool:
     """Return whether an adoption takes the place of the service's first deployment."""
-    return is_adopting(records) and records.deployed is None
+    return is_adopting(records) and records.deployed_config_id is None

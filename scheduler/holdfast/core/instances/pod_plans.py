@@ -12,16 +12,16 @@ together. A task with the goal RUNNING is a *server*; the other tasks are *one-o
 
 from collections.abc import Collection, Mapping
 
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.step_status import least, planned_tasks, recovery_of
+from holdfast.core.records.step_status import least_advanced, planned_tasks, task_recovery_status
 from holdfast.core.records.task_records import Task
 from holdfast.service.model import Goal, PodSpec, ServiceSpec, backup_task
 
-REPLACE = "replace"
+REPLACE_PLAN = "replace"
 """The name of the plan in svc.yml that sets up a replaced instance."""
 
-LEAVE = "decommission"
+DECOMMISSION_PLAN = "decommission"
 """The name of the plan in svc.yml that runs before a removal, and the `run` of its tasks."""
 
 Steps = tuple[tuple[str, ...], ...]
@@ -35,14 +35,14 @@ def replace_steps(service: ServiceSpec, pod: Pod | None) -> Steps:
     those of the deploy plan. The result is empty if the instance needs no special steps: it is not
     being replaced, it was never deployed, or the deploy plan starts all its tasks in one step.
     """
-    if pod is None or pod.replaced is None:
+    if pod is None or pod.predecessor is None:
         return ()
-    if pod.source is not None:
+    if pod.restore_source is not None:
         # A restore overrides all plans and commands: no server starts before its data is there.
-        return _restore_steps(service, pod, pod.source.backup)
-    if pod.deployed is None:
+        return _restore_steps(service, pod, pod.restore_source.backup)
+    if pod.deployed_config_id is None:
         return ()
-    steps = service.steps_in(REPLACE, pod.type, pod.index)
+    steps = service.steps_in(REPLACE_PLAN, pod.type, pod.index)
     if steps:
         return steps
     deploy_steps = service.steps_in(service.deploy.name, pod.type, pod.index)
@@ -65,67 +65,71 @@ def _restore_steps(service: ServiceSpec, pod: Pod, backup: str) -> Steps:
     return tuple(steps)
 
 
-def leave_steps(service: ServiceSpec, pod: Pod) -> Steps:
+def decommission_steps(service: ServiceSpec, pod: Pod) -> Steps:
     """Return the steps that run in an instance before it is removed for good."""
-    return service.steps_in(LEAVE, pod.type, pod.index)
+    return service.steps_in(DECOMMISSION_PLAN, pod.type, pod.index)
 
 
-def spared_tasks(service: ServiceSpec, pod: Pod, finished: Mapping[str, str]) -> dict[str, str]:
+def tasks_skipped_by_replace(
+    service: ServiceSpec, pod: Pod, finished: Mapping[str, str]
+) -> dict[str, str]:
     """Return the `finished` tasks that are not repeated, because the plan `replace` omits them.
 
     Both mappings have, by task name, the id of the definition with which the task finished. The
     result is empty if the instance was never deployed, or if that plan has no steps for it.
     """
-    steps = service.steps_in(REPLACE, pod.type, pod.index)
-    if pod.deployed is None or not steps:
+    steps = service.steps_in(REPLACE_PLAN, pod.type, pod.index)
+    if pod.deployed_config_id is None or not steps:
         return {}
     repeated = {name for step in steps for name in step}
     return {name: config_id for name, config_id in finished.items() if name not in repeated}
 
 
-def has_taken_over(service: ServiceSpec, pod: Pod) -> bool:
+def is_replacement_complete(service: ServiceSpec, pod: Pod) -> bool:
     """Return whether each task that sets up a replaced instance has reached its goal."""
     steps = replace_steps(service, pod) or (planned_tasks(service, pod.type, pod.index),)
     for step in steps:
         for name in step:
             task = pod.task(name)
-            if task is None or not task.reached:
+            if task is None or not task.goal_reached_under:
                 return False
     return True
 
 
-def has_left(spec: PodSpec, pod: Pod, task_names: Collection[str], now: float) -> bool:
+def is_decommission_step_done(
+    spec: PodSpec, pod: Pod, task_names: Collection[str], now: float
+) -> bool:
     """Return whether all one-off tasks of a step of the plan `decommission` have finished."""
     server_names = {task.name for task in spec.tasks if task.goal is Goal.RUNNING}
     one_off_names = [name for name in task_names if name not in server_names]
-    return single_status(spec, pod, one_off_names, LEAVE, now) is Status.COMPLETE
+    return status_of_tasks(spec, pod, one_off_names, DECOMMISSION_PLAN, now) is PlanStatus.COMPLETE
 
 
-def single_status(
+def status_of_tasks(
     spec: PodSpec, pod: Pod, task_names: Collection[str], run: str, now: float
-) -> Status:
+) -> PlanStatus:
     """Return the status of a step, which is the status of its least advanced task.
 
     The step is complete when its servers run and its one-off tasks have finished. `run` names the
     execution of a plan in which they must have finished; "" accepts any execution.
     """
     goal_by_name = {task.name: task.goal for task in spec.tasks}
-    return least(
+    return least_advanced(
         _task_status(goal_by_name[name], pod.task(name), run, now)
         if name in goal_by_name
-        else Status.PENDING
+        else PlanStatus.PENDING
         for name in task_names
     )
 
 
-def _task_status(goal: Goal, task: Task | None, run: str, now: float) -> Status:
+def _task_status(goal: Goal, task: Task | None, run: str, now: float) -> PlanStatus:
     if task is None or goal is Goal.RUNNING:
-        return recovery_of(task, now)
-    belongs_to_run = not run or task.run == run
-    if task.reached is not None and belongs_to_run:
-        return Status.COMPLETE
-    if task.live and task.stopping is None and not belongs_to_run:
-        return Status.PENDING  # another plan has launched the task
+        return task_recovery_status(task, now)
+    belongs_to_run = not run or task.plan_run == run
+    if task.goal_reached_under is not None and belongs_to_run:
+        return PlanStatus.COMPLETE
+    if task.live and task.stop_cause is None and not belongs_to_run:
+        return PlanStatus.PENDING  # another plan has launched the task
     # Running is enough for a server, but a one-off task is complete only when it has finished.
-    status = recovery_of(task, now)
-    return Status.STARTED if status is Status.COMPLETE else status
+    status = task_recovery_status(task, now)
+    return PlanStatus.STARTED if status is PlanStatus.COMPLETE else status

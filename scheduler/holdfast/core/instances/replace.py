@@ -18,37 +18,37 @@ from dataclasses import replace
 
 from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.instances import new_volumes
-from holdfast.core.instances.copies import noting_peers
-from holdfast.core.instances.homes import former_data, former_replicated, home_of
+from holdfast.core.instances.copies import with_peer_copy_mark
+from holdfast.core.instances.homes import home_of, replicated_before_restore, retired_before_restore
 from holdfast.core.instances.ownership import was_never_adopted, with_final_owner
-from holdfast.core.instances.pod_plans import spared_tasks
+from holdfast.core.instances.pod_plans import tasks_skipped_by_replace
 from holdfast.core.records.causes import Cause, CauseCode
-from holdfast.core.records.contents import has_only_a_part
-from holdfast.core.records.half_restored import MARKED, is_half_restored
+from holdfast.core.records.first_time_work import tasks_skipped_by_restore
+from holdfast.core.records.half_restored import UNKNOWN_BACKUP, is_half_restored
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import BackupSource, Origin, Pod, Predecessor, Retired
-from holdfast.core.records.preparation import spared_by_restore
+from holdfast.core.records.pods import BackupSource, MoveOrigin, Pod, Predecessor, Retired
 from holdfast.core.records.replicated import Replicas
-from holdfast.core.records.step_status import RESTART
+from holdfast.core.records.retired_contents import has_only_partial_restore
+from holdfast.core.records.step_status import RESTART_RUN
 from holdfast.core.records.task_records import Task
 
-CREATE = "create"
+CREATE_HOOK = "create"
 """The hook that runs before the very first launch of an instance."""
 
-REPLACE = "replace"
+REPLACE_HOOK = "replace"
 """The hook that runs before the launch of an instance whose predecessor has run."""
 
-ORDERED = Cause(CauseCode.OPERATOR_COMMAND, "ordered by an operator")
+BY_COMMAND = Cause(CauseCode.OPERATOR_COMMAND, "ordered by an operator")
 """The reason that a disruption check gets when an operator's command is about to stop tasks."""
 
-BY_ORDER = Cause(CauseCode.OPERATOR_REPLACE, "replaced by the operator")
+REPLACED_BY_OPERATOR = Cause(CauseCode.OPERATOR_REPLACE, "replaced by the operator")
 """The reason that is stored with the volumes that `pod replace` retires."""
 
-RESTARTED = Cause(CauseCode.OPERATOR_RESTART, "restarted by the operator")
+RESTARTED_BY_OPERATOR = Cause(CauseCode.OPERATOR_RESTART, "restarted by the operator")
 """The reason that is stored with the tasks that `pod restart` kills."""
 
 
-def known_pod(ledger: Ledger, name: str) -> Pod:
+def require_pod(ledger: Ledger, name: str) -> Pod:
     """Return the record of the instance. Raise NotFound if it has no record."""
     pod = ledger.pods.get(name)
     if pod is not None:
@@ -62,27 +62,29 @@ def known_pod(ledger: Ledger, name: str) -> Pod:
 # -- Restart --------------------------------------------------------------------------------------
 
 
-def restart_pod(ledger: Ledger, name: str, reason: Cause = RESTARTED) -> str:
+def restart_pod(ledger: Ledger, name: str, reason: Cause = RESTARTED_BY_OPERATOR) -> str:
     """Mark the tasks of an instance to be killed, and started again on the same volumes.
 
     This also settles a pending restart, and cancels a postponed replacement.
     """
-    pod = known_pod(ledger, name)
+    pod = require_pod(ledger, name)
     if not pod.tasks:
         raise Conflict(f"{name} was never launched; there is nothing to restart")
     # Dead tasks get the reason too, so that they count as stopped on purpose.
-    tasks = tuple(replace(stopped(task, reason), stopping=reason) for task in pod.tasks)
-    if pod.source == MARKED:
+    tasks = tuple(
+        replace(marked_for_restart(task, reason), stop_cause=reason) for task in pod.tasks
+    )
+    if pod.restore_source == UNKNOWN_BACKUP:
         # The instance waits because a volume has the mark of an unfinished restore. The operator
         # may have removed that mark, so the executor checks again.
-        pod = replace(pod, replaced=None)
-    ledger.put_pod(replace(pod, tasks=tasks, restart=None, replace_at=None))
+        pod = replace(pod, predecessor=None)
+    ledger.put_pod(replace(pod, tasks=tasks, pending_restart=None, replace_at=None))
     return _restart_message(ledger, pod)
 
 
 def _restart_message(ledger: Ledger, pod: Pod) -> str:
     name = pod.name
-    if pod.replicated and pod.reservation is None:
+    if pod.replicated_volume_ids and pod.reservation is None:
         return f"{name} has left its agent, and starts on the next one that fits, with its data"
     host = pod.reservation.hostname if pod.reservation else "?"
     has_no_data = any(spec.type == pod.type and not spec.keeps_data for spec in ledger.service.pods)
@@ -93,13 +95,13 @@ def _restart_message(ledger: Ledger, pod: Pod) -> str:
     return f"{name} is being restarted on agent {host}{on_volumes}"
 
 
-def stopped(task: Task, reason: Cause) -> Task:
+def marked_for_restart(task: Task, reason: Cause) -> Task:
     """Return the task marked to be killed unless it is dead, and with its backoff reset.
 
     A task on an unreachable agent may come back with that agent, and is killed then.
     """
-    stopping = task.stopping if task.dead else reason
-    return replace(task, stopping=stopping, failures=0, not_before=0.0)
+    stopping = task.stop_cause if task.dead else reason
+    return replace(task, stop_cause=stopping, failure_count=0, backoff_ends_at=0.0)
 
 
 # -- Replacement ----------------------------------------------------------------------------------
@@ -110,100 +112,104 @@ def replace_pod(
     name: str,
     new_id: Callable[[], str],
     now: float,
-    reason: Cause = BY_ORDER,
+    reason: Cause = REPLACED_BY_OPERATOR,
 ) -> str:
     """Retire the instance's reservation and volumes, so that it starts anew with empty volumes.
 
     The new instance starts only when no task of the old instance is known to run. An instance that
     is being restored does not start empty: its restore begins again elsewhere.
     """
-    pod = known_pod(ledger, name)
+    pod = require_pod(ledger, name)
     wants_replicated = any(
         spec.type == pod.type and spec.replicated_volumes for spec in ledger.service.pods
     )
-    if not pod.holds_anything and (pod.hook or not wants_replicated):
+    if not pod.holds_anything and (pod.pending_hook or not wants_replicated):
         raise Conflict(f"{name} has no reservation yet; there is nothing to replace")
-    if pod.replaced is not None and pod.replaced.home is not None:
+    if pod.predecessor is not None and pod.predecessor.home is not None:
         # During a restore, the instance prefers its former agent. A replacement ends that.
-        home = replace(pod.replaced.home, preferred=False)
-        pod = replace(pod, replaced=replace(pod.replaced, home=home))
-    if pod.source is not None and pod.source.snapshot:
-        return begin_with(ledger, pod, pod.source, new_id, now)
+        home = replace(pod.predecessor.home, preferred=False)
+        pod = replace(pod, predecessor=replace(pod.predecessor, home=home))
+    if pod.restore_source is not None and pod.restore_source.snapshot:
+        return begin_restore(ledger, pod, pod.restore_source, new_id, now)
 
     # The warnings compare the new volumes with the present ones, so they come before any change.
-    warnings = new_volumes.warnings(ledger, name)
-    reason = noting_peers(ledger, pod, reason)
+    warnings = new_volumes.warnings_suffix(ledger, name)
+    reason = with_peer_copy_mark(ledger, pod, reason)
     former = replace(with_final_owner(pod), replace_at=None)
     retired = Retired(new_id(), former, reason, now)
     if pod.reservation is not None:
         ledger.put_retired(retired)
-    new_volumes.keep_sizes(ledger, pod)
-    ledger.put_pod(_empty_successor(ledger, pod), leaves=reason)
+    new_volumes.store_inherited_sizes(ledger, pod)
+    ledger.put_pod(_empty_successor(ledger, pod), retire_reason=reason)
 
     if not pod.volume_ids:
         return f"{name} is being replaced"
     text = f"{name} is being replaced and starts with an EMPTY volume. "
-    text += what_is_kept(ledger, pod, reason)
-    return text + before_last_move(ledger, name) + warnings
+    text += describe_kept_volumes(ledger, pod, reason)
+    return text + describe_data_before_last_move(ledger, name) + warnings
 
 
 def _empty_successor(ledger: Ledger, pod: Pod) -> Pod:
     """Return the record with which a replaced instance starts: no reservation and no tasks."""
-    replaced = predecessor(pod)
-    finished_tasks = {**pod.spared, **ledger.configs.finished(pod)}
+    replaced = predecessor_after(pod)
+    finished_tasks = {**pod.tasks_counted_as_done, **ledger.configs.finished_tasks(pod)}
     return Pod(
         pod.type,
         pod.index,
-        hook=pod.hook or REPLACE,
+        pending_hook=pod.pending_hook or REPLACE_HOOK,
         # Without a predecessor the instance counts as not deployed. Then only the deploy plan
         # decides on the order of its tasks.
-        deployed=pod.deployed if replaced else None,
-        replaced=replace(replaced, source=None) if replaced else None,
-        spared=spared_tasks(ledger.service, pod, finished_tasks),
+        deployed_config_id=pod.deployed_config_id if replaced else None,
+        predecessor=replace(replaced, source=None) if replaced else None,
+        tasks_counted_as_done=tasks_skipped_by_replace(ledger.service, pod, finished_tasks),
     )
 
 
-def predecessor(pod: Pod) -> Predecessor | None:
+def predecessor_after(pod: Pod) -> Predecessor | None:
     """Return the address from which the successor of `pod` takes over; None if there is none.
 
     If `pod` is itself an unfinished replacement, its own predecessor is passed on. While the hook
     `create` is pending, no task has run yet, so there is nothing to take over from.
     """
-    if pod.replaced is not None or pod.hook not in (None, REPLACE):
-        return pod.replaced
-    origin = origin_of(pod) if pod.reservation is not None else pod.moved
+    if pod.predecessor is not None or pod.pending_hook not in (None, REPLACE_HOOK):
+        return pod.predecessor
+    origin = origin_of(pod) if pod.reservation is not None else pod.address_before_move
     return Predecessor(origin.ip, origin.hostname) if origin is not None else None
 
 
 def has_served(pod: Pod) -> bool:
     """Return whether the instance has been up, so that its peers may know its address."""
-    if any(task.reached for task in pod.tasks):
+    if any(task.goal_reached_under for task in pod.tasks):
         return True
-    if pod.replaced is not None:
+    if pod.predecessor is not None:
         return False
     # The restart of a plan clears `reached`. A task that was started again has been up before.
-    return any(task.run == RESTART or task.proving is not None for task in pod.tasks)
+    return any(
+        task.plan_run == RESTART_RUN or task.min_ready_since is not None for task in pod.tasks
+    )
 
 
-def origin_of(pod: Pod) -> Origin:
+def origin_of(pod: Pod) -> MoveOrigin:
     """Return the address that the peers know of an instance that is about to get a new address.
 
     After an unfinished move, that is still the address from before the move.
     """
     assert pod.reservation is not None
     task_ip = next((task.ip for task in pod.tasks if task.ip), None)
-    return pod.moved or Origin(task_ip or pod.reservation.ip, pod.reservation.hostname)
+    return pod.address_before_move or MoveOrigin(
+        task_ip or pod.reservation.ip, pod.reservation.hostname
+    )
 
 
 # -- Restore from a backup ------------------------------------------------------------------------
 
 
-def from_backup(source: BackupSource) -> Cause:
+def restore_cause(source: BackupSource) -> Cause:
     """Return the reason that is stored with the volumes that a restore retires."""
     return Cause(CauseCode.FROM_BACKUP, f"restored from backup {source.snapshot}", source.snapshot)
 
 
-def begin_with(
+def begin_restore(
     ledger: Ledger,
     pod: Pod,
     source: BackupSource,
@@ -212,51 +218,51 @@ def begin_with(
     reason: Cause | None = None,
 ) -> str:
     """Retire the instance's reservation and volumes, if any, so that it starts from a backup."""
-    warnings = new_volumes.warnings(ledger, pod.name)
-    reason = reason or from_backup(source)
+    warnings = new_volumes.warnings_suffix(ledger, pod.name)
+    reason = reason or restore_cause(source)
     former_ip = ""
     former_host = ""
     if pod.reservation is not None:
         former_ip = pod.reservation.ip
         former_host = pod.reservation.hostname
         ledger.put_retired(Retired(new_id(), replace(pod, replace_at=None), reason, now))
-    new_volumes.keep_sizes(ledger, pod)
+    new_volumes.store_inherited_sizes(ledger, pod)
     successor = Pod(
         pod.type,
         pod.index,
-        deployed=pod.deployed,
-        replaced=Predecessor(former_ip, former_host, source, home_of(pod)),
-        spared=spared_by_restore(ledger, pod),
+        deployed_config_id=pod.deployed_config_id,
+        predecessor=Predecessor(former_ip, former_host, source, home_of(pod)),
+        tasks_counted_as_done=tasks_skipped_by_restore(ledger, pod),
     )
-    ledger.put_pod(successor, leaves=reason)
-    return being_restored(ledger, pod.name, source) + warnings
+    ledger.put_pod(successor, retire_reason=reason)
+    return describe_restore(ledger, pod.name, source) + warnings
 
 
-def being_restored(ledger: Ledger, name: str, source: BackupSource) -> str:
+def describe_restore(ledger: Ledger, name: str, source: BackupSource) -> str:
     """Return the message that an instance is being restored, and where its former data is."""
     to_time = f" to {source.time}" if source.time else ""
     text = f"{name} is being restored{to_time} from backup {source.snapshot}"
-    volume = former_replicated(ledger.replicated.of_pod(name), name)
+    volume = replicated_before_restore(ledger.replicated.of_pod(name), name)
     if volume is not None and volume.left is not None:
         return f"{text}. {_kept_in_storage(name, volume.left.together, ledger.replicas)}"
-    retired = former_data(ledger.retired.values(), ledger.intents, name)
+    retired = retired_before_restore(ledger.retired.values(), ledger.destroy_intents, name)
     if retired is None:
         return text
-    return f"{text}. {what_is_kept(ledger, retired.former, retired.reason)}"
+    return f"{text}. {describe_kept_volumes(ledger, retired.former_record, retired.reason)}"
 
 
 # -- Messages about retired volumes ---------------------------------------------------------------
 # In these functions, `former` is the record that the instance had when it left the volumes.
 
 
-def what_is_kept(ledger: Ledger, former: Pod, reason: Cause) -> str:
+def describe_kept_volumes(ledger: Ledger, former: Pod, reason: Cause) -> str:
     """Return where the volumes are that an instance has left, and what operators can do with them.
 
     Return "" if the instance has left no volumes.
     """
     # After a move or a failover, the instance still uses its replicated volumes.
-    if former.replicated and reason.code not in (CauseCode.MOVED, CauseCode.FAILED_OVER):
-        return replicated_are_kept(former, ledger.replicas)
+    if former.replicated_volume_ids and reason.code not in (CauseCode.MOVED, CauseCode.FAILED_OVER):
+        return describe_kept_replicated(former, ledger.replicas)
     volume_ids = [volume.id for volume in former.local_volumes]
     if former.reservation is None or not volume_ids:
         return ""
@@ -267,17 +273,17 @@ def what_is_kept(ledger: Ledger, former: Pod, reason: Cause) -> str:
             " return to it, and the old scheduler destroys it when its service is removed. If the"
             " machine comes back, copy the files from the agent's disk"
         )
-    if has_only_a_part(former):
+    if has_only_partial_restore(former):
         return (
             f"{', '.join(volume_ids)} on agent {host} is half restored, and only"
             f" takes up room. To free that, type `holdfast volumes destroy {volume_ids[0]}`"
         )
     if reason.code is CauseCode.MOVED or is_half_restored(former):
-        return kept_up_to_then(former)
+        return describe_volumes_left_by_move(former)
     return _kept_for_return(former.name, volume_ids, former.data_location)
 
 
-def kept_up_to_then(former: Pod) -> str:
+def describe_volumes_left_by_move(former: Pod) -> str:
     """Return where the volumes are that an instance has moved away from; "" if it had none."""
     if not former.volume_ids:
         return ""
@@ -288,14 +294,14 @@ def kept_up_to_then(former: Pod) -> str:
     )
 
 
-def before_last_move(ledger: Ledger, name: str) -> str:
+def describe_data_before_last_move(ledger: Ledger, name: str) -> str:
     """Return a sentence to append, on the volumes from before the last move; "" if none is kept."""
     move_sources = []
     for retired in ledger.retired.values():
         if retired.pod != name or retired.reason.code is not CauseCode.MOVED:
             continue
         volumes = retired.reservation.volumes
-        is_to_destroy = any(volume.id in ledger.intents for volume in volumes)
+        is_to_destroy = any(volume.id in ledger.destroy_intents for volume in volumes)
         if volumes and not is_to_destroy:
             move_sources.append(retired)
     if not move_sources:
@@ -307,19 +313,19 @@ def before_last_move(ledger: Ledger, name: str) -> str:
     )
 
 
-def replicated_are_kept(former: Pod, replicas: Replicas) -> str:
+def describe_kept_replicated(former: Pod, replicas: Replicas) -> str:
     """Return whether and how an instance can get back the replicated volumes that it has left."""
-    return _kept_in_storage(former.name, former.replicated, replicas)
+    return _kept_in_storage(former.name, former.replicated_volume_ids, replicas)
 
 
 def _kept_in_storage(name: str, ids: Sequence[str], replicas: Replicas) -> str:
     """Return whether the storage still has these former volumes, and how to return to them."""
-    if missing_ids := replicas.lacking(ids):
+    if missing_ids := replicas.with_missing_image(ids):
         remaining_ids = [id_ for id_ in ids if id_ not in missing_ids]
         rest = f". It still has {', '.join(remaining_ids)}" if remaining_ids else ""
         missing = ", ".join(missing_ids)
         return f"Its storage does not have the former volume {missing} of {name}{rest}"
-    if replicas.refused(ids):
+    if replicas.with_refusing_storage(ids):
         return (
             f"Its storage does not tell whether it has the former data of {name}, {', '.join(ids)}."
             f" If it has, `holdfast volumes restore {ids[0]}` returns to it"

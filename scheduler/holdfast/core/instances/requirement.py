@@ -24,20 +24,20 @@ class Requirement:
     """The id of the definition (the version of svc.yml) to launch."""
     tasks: tuple[str, ...]
     """The names of the tasks to start."""
-    join: bool = False
+    joins_executor: bool = False
     """Whether the tasks join the running executor. Otherwise the instance gets a new executor."""
     run: str | None = ""
     """The execution of a custom plan that the tasks belong to; "" for none. With None, as in a
     recovery, each task stays in the execution that it belonged to."""
     parameters: Mapping[str, str] = field(default_factory=dict)
     """The parameters with which that custom plan was started."""
-    otherwise: "Requirement | None" = None
+    fallback: "Requirement | None" = None
     """The same instance with its previous resources. It starts on its agent instead, if that agent
     has no room for the instance to grow."""
 
 
 @dataclass(frozen=True, slots=True)
-class Reason:
+class WaitReason:
     """The reason why an instance waits.
 
     The full sentence is built only when an operator reads it, so the reason stays the same while
@@ -48,7 +48,7 @@ class Reason:
     """The explanation. It is not used if `max_unavailable` is set."""
     until: float | None = None
     """When the wait ends or the next try is made, if that is known."""
-    most: int | None = None
+    max_unavailable: int | None = None
     """The limit `max-unavailable`, if the instance waits because too many others are down.
 
     The names of those instances are not part of the reason. They change often, and each change
@@ -61,16 +61,19 @@ class Reason:
     since: float | None = None
     """When the wait began, if its length should be shown."""
 
-    def words(self, down: Mapping[str, Mapping[str, str]], name: str, now: float) -> str:
+    def describe(self, down: Mapping[str, Mapping[str, str]], name: str, now: float) -> str:
         """Return the sentence that operators read about the instance `name`.
 
         `down` describes some instances that are down, by pod type and then by instance name.
         """
-        if self.most is not None:
+        if self.max_unavailable is not None:
             down_of_type = down.get(self.pod_type, {})
             others = (text for other, text in down_of_type.items() if other != name)
             example = next(others, "not all others are known to serve")
-            return f"at most {self.most} may be down at a time (max-unavailable), and {example}"
+            return (
+                f"at most {self.max_unavailable} may be down at a time (max-unavailable), and"
+                f" {example}"
+            )
         if self.until:
             return f"{self.text} (in {max(0.0, self.until - now):.0f} s)"
         if self.since:
@@ -82,11 +85,11 @@ class Reason:
 class WorkResult:
     """The outcome of one decision on an instance."""
 
-    reason: Reason | None = None
+    reason: WaitReason | None = None
     """Why the instance waits; None if it does not wait."""
-    wanted: Requirement | None = None
+    requirement: Requirement | None = None
     """The tasks to start when an offer fits; None if there are none."""
 
 
-NOTHING = WorkResult()
+NO_WORK = WorkResult()
 """The result for an instance that neither waits nor has tasks to start."""

@@ -29,7 +29,7 @@ def why_image_may_fail(ledger: Ledger, pod: Pod, config_id: str) -> str | None:
         return None  # the instance was launched with the same image
     if ledger.guardrails.policy.images.exempts(spec.image):
         return None
-    if pod.type in types_that_ran(ledger, definition):
+    if pod.type in types_with_proven_image(ledger, definition):
         return None
     return (
         f"the scheduler could not check the image {spec.image}, so {pod.name} may not start again."
@@ -38,7 +38,7 @@ def why_image_may_fail(ledger: Ledger, pod: Pod, config_id: str) -> str | None:
     )
 
 
-def types_that_ran(records: StoredService, definition: ServiceSpec) -> frozenset[str]:
+def types_with_proven_image(records: StoredService, definition: ServiceSpec) -> frozenset[str]:
     """Return the pod types that have already run with the image that `definition` gives them.
 
     Agents were able to pull and start those images. A check would show no more than that.
@@ -54,12 +54,12 @@ def types_that_ran(records: StoredService, definition: ServiceSpec) -> frozenset
 def _specs_that_ran(records: StoredService) -> Iterator[PodSpec]:
     """Yield the specs of the last complete deployment, and those with which a task has come up."""
     configs = records.configs
-    if records.deployed is not None and records.deployed in configs:
-        yield from (spec for spec in configs[records.deployed].pods if spec.count)
+    if records.deployed_config_id is not None and records.deployed_config_id in configs:
+        yield from (spec for spec in configs[records.deployed_config_id].pods if spec.count)
     # Alike instances are grouped into kinds. One sample of each kind saves a loop over thousands.
     kinds = records.kinds if isinstance(records, Ledger) else PodKinds(records.pods)
-    for pod in kinds.samples():
+    for pod in kinds.one_of_each_kind():
         # `reached` is the id of the definition with which a task last reached its goal.
-        for config_id in {task.reached for task in pod.tasks}:
+        for config_id in {task.goal_reached_under for task in pod.tasks}:
             if config_id is not None and config_id in configs:
                 yield from (spec for spec in configs[config_id].pods if spec.type == pod.type)

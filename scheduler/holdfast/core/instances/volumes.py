@@ -19,7 +19,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
-from holdfast.core.records.causes import OF_MOVES, Cause, CauseCode
+from holdfast.core.records.causes import MOVE_CODES, Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
@@ -38,16 +38,18 @@ def volumes_of(records: StoredService, pod: Pod | None) -> tuple[AnyVolume, ...]
     """
     if pod is None:
         return ()
-    if not pod.replicated:
+    if not pod.replicated_volume_ids:
         return pod.local_volumes
     replicated_by_id = records.replicas.volumes
-    replicated = [replicated_by_id[id_] for id_ in pod.replicated if id_ in replicated_by_id]
+    replicated = [
+        replicated_by_id[id_] for id_ in pod.replicated_volume_ids if id_ in replicated_by_id
+    ]
     return (*pod.local_volumes, *replicated)
 
 
 def find_in_use(ledger: Ledger, volume_id: str) -> tuple[str, AnyVolume] | None:
     """Return the name of the instance that uses a volume, and the volume; None if it is unused."""
-    name = ledger.index.volumes.get(volume_id)
+    name = ledger.index.instance_by_volume.get(volume_id)
     if name is not None:
         local_volumes = ledger.pods[name].local_volumes
         return name, next(volume for volume in local_volumes if volume.id == volume_id)
@@ -60,7 +62,7 @@ def find_in_use(ledger: Ledger, volume_id: str) -> tuple[str, AnyVolume] | None:
 def recorded_volumes(records: StoredService) -> dict[str, AnyVolume]:
     """Return by id all replicated volumes, and the local volumes that are in use or retired."""
     volumes: dict[str, AnyVolume] = dict(records.replicas.volumes)
-    former_pods = (retired.former for retired in records.retired.values())
+    former_pods = (retired.former_record for retired in records.retired.values())
     for pod in (*records.pods.values(), *former_pods):
         volumes |= {volume.id: volume for volume in pod.local_volumes}
     return volumes
@@ -97,7 +99,7 @@ def retired_volumes(records: StoredService) -> Iterator[RetiredVolume]:
     for retired in records.retired.values():
         was_used = retired.reason.code is not CauseCode.NEVER_STARTED
         for local in retired.reservation.volumes:
-            is_to_destroy = local.id in records.intents
+            is_to_destroy = local.id in records.destroy_intents
             yield RetiredVolume(retired.pod, local, retired.reason, was_used, is_to_destroy)
     replicated = records.replicas.volumes.values()
     for volume in sorted(replicated, key=lambda volume: (volume.pod, volume.id)):
@@ -105,7 +107,7 @@ def retired_volumes(records: StoredService) -> Iterator[RetiredVolume]:
             yield RetiredVolume(volume.pod, volume, volume.left.reason, volume.used, volume.destroy)
 
 
-class Departure(NamedTuple):
+class DataDeparture(NamedTuple):
     """The event that an instance has left its data, for example in a replacement or a restore."""
 
     pod: str
@@ -120,21 +122,21 @@ class Departure(NamedTuple):
     """The id of a retired volume that keeps the data; "" if there is none to return to."""
 
 
-def departures(records: StoredService, now: float = 0.0) -> Iterator[Departure]:
+def data_departures(records: StoredService, now: float = 0.0) -> Iterator[DataDeparture]:
     """Yield the departures that the records of retired reservations and volumes still show.
 
     A replicated volume that was retired just now has no time yet. Its departure is dated `now`.
     """
     for retired in records.retired.values():
-        former = retired.former
+        former = retired.former_record
         # A move takes the data along. Replicated volumes are covered by the second loop.
-        if retired.reason.code in OF_MOVES or former.replicated:
+        if retired.reason.code in MOVE_CODES or former.replicated_volume_ids:
             continue
         volume_ids = former.volume_ids
-        was_being_restored = former.source is not None
+        was_being_restored = former.restore_source is not None
         kept_id = volume_ids[0] if volume_ids and not was_being_restored else ""
         was_used = bool(volume_ids and retired.tasks)
-        yield Departure(retired.pod, retired.at, retired.reason.code, was_used, kept_id)
+        yield DataDeparture(retired.pod, retired.at, retired.reason.code, was_used, kept_id)
     for volume_id, volume in sorted(records.replicas.volumes.items()):
         retirement = volume.left
         if retirement is None or volume.foreign:
@@ -142,4 +144,4 @@ def departures(records: StoredService, now: float = 0.0) -> Iterator[Departure]:
         keeps_data = volume.used and not retirement.partial and not volume.destroy
         kept_id = volume_id if keeps_data else ""
         left_at = retirement.at or now
-        yield Departure(volume.pod, left_at, retirement.reason.code, volume.used, kept_id)
+        yield DataDeparture(volume.pod, left_at, retirement.reason.code, volume.used, kept_id)

@@ -14,9 +14,9 @@ from dataclasses import dataclass, field
 
 from holdfast.agent.backup.rules.manifest import SavedVolume
 from holdfast.agent.backup.rules.work import Commands, Mode, Work
+from holdfast.core.records.backup_turns import RunId, mode_of
 from holdfast.core.records.pods import BackupSource, Pod
-from holdfast.core.records.policy import FEATURE
-from holdfast.core.records.turns import RunId, mode_of
+from holdfast.core.records.policy import GUARDRAILS_FEATURE
 from holdfast.service.backup_section import UNPACK
 from holdfast.service.hosted import backup_folder
 from holdfast.service.lost_failures import unsure_steps
@@ -114,7 +114,7 @@ def as_backup(
     if record is not None:
         mode = mode_of(pod, record, backup)
     else:
-        mode = Mode.RESTORE if pod.source else Mode.BACK_UP  # `source` is a pending restore
+        mode = Mode.RESTORE if pod.restore_source else Mode.BACK_UP  # `source` is a pending restore
     local_volumes = [
         SavedVolume(volume.id, volume.path, volume.size_mb) for volume in pod.local_volumes
     ]
@@ -145,7 +145,7 @@ def as_backup(
         replicated=bool(facts.replicated),
         external=facts.external,
         data=tuple(facts.data),
-        requires=(*requires, *([FEATURE] if facts.data_class else [])),
+        requires=(*requires, *([GUARDRAILS_FEATURE] if facts.data_class else [])),
         data_class=facts.data_class,
         readable=facts.readable,
         keep=dict(backup.keep),
@@ -164,7 +164,7 @@ def as_backup(
     )
 
     # A restore, and the check before it, read a backup that another service may have made.
-    source = pod.source if mode is Mode.RESTORE else facts.source
+    source = pod.restore_source if mode is Mode.RESTORE else facts.source
     if source is not None:
         source_service = source.service or service
         # The command `new-identity` runs only on the data of another service.
@@ -178,7 +178,7 @@ def as_backup(
         )
         environment |= {RESTORE_TIME: source.time, RESTORE_FROM: source_service}
 
-    work = work._replace(unsure=unsure_in(work.commands))
+    work = work._replace(unsure=unchecked_shell_steps(work.commands))
     return launch._replace(
         command=shlex.join((*_RUN_PYTHON, program, work.encode())),
         environment=environment,
@@ -201,7 +201,7 @@ def _environment(
     return environment
 
 
-def unsure_in(commands: Commands) -> dict[str, list[tuple[int, int, str]]]:
+def unchecked_shell_steps(commands: Commands) -> dict[str, list[tuple[int, int, str]]]:
     """Return the steps whose failure `set -e` would miss, in the commands that handle the data.
 
     The keys are those of svc.yml. Each step has its first line, its last line, and its beginning.

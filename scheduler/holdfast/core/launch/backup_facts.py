@@ -15,12 +15,12 @@ from itertools import islice
 from holdfast.agent.backup.rules.manifest import SavedVolume
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.launch.backup import NO_FACTS, BackupFacts
-from holdfast.core.records.backups import BackupOf
+from holdfast.core.records.backup_runs import InstanceResults, runs_to_keep
+from holdfast.core.records.backup_turns import BackupTurn
+from holdfast.core.records.backups import BackupSubject
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.runs import InstanceResults, whole_runs
-from holdfast.core.records.turns import Turn
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.status_signs import Sign, signs_in
 from holdfast.service.backup_section import is_encrypted, writable_mounts
@@ -53,7 +53,7 @@ def backup_facts(
     backup, service = task.backup, ledger.service
 
     record, turn = pod.task(task.name), ledger.turn_of(pod.name, task.name)
-    if turn is not None and (record is None or record.run != turn.run):
+    if turn is not None and (record is None or record.plan_run != turn.run):
         turn = None  # the turn is for another launch than this one
 
     # With a `member` command, one instance makes the backup for all.
@@ -63,7 +63,7 @@ def backup_facts(
     other_folders = (folder for folder in _expected_folders(ledger) if folder != own_folder)
     target_counts = (other.count for other in service.pods if other.type == pod.type)
     return BackupFacts(
-        last_run=_last_run(ledger, BackupOf(task.name, pod.name)),
+        last_run=_last_run(ledger, BackupSubject(task.name, pod.name)),
         count=next(target_counts, spec.count),
         data=_covered_volumes(ledger, spec, pod, covers_all_instances),
         witnesses=_first_distinct(other_folders, WITNESSES),
@@ -89,7 +89,7 @@ def backup_facts(
 
 def _is_in_definition(ledger: Ledger, pod: Pod) -> bool:
     """Return whether svc.yml still asks for the instance."""
-    return ledger.rank(pod.name) is not None
+    return ledger.position_if_wanted(pod.name) is not None
 
 
 def _leaving(ledger: Ledger, spec: PodSpec) -> list[str]:
@@ -114,10 +114,10 @@ def _replicated_volumes(ledger: Ledger, spec: PodSpec, pod: Pod) -> list[SavedVo
     ]
 
 
-def _last_run(ledger: Ledger, backup_of: BackupOf) -> int:
+def _last_run(ledger: Ledger, backup_of: BackupSubject) -> int:
     """Return the run whose backup the task should find in its repository, or 0 for none."""
     record = ledger.backups.get(backup_of.plan)
-    in_former_repository = ledger.observed.elsewhere.get(backup_of)
+    in_former_repository = ledger.observed.backups_in_previous_repository.get(backup_of)
     if record and in_former_repository is not None:
         last_made = record.made.get(backup_of.owner)
         if in_former_repository == last_made:
@@ -136,12 +136,12 @@ def _killed(spec: PodSpec, pod: Pod) -> list[str]:
     meant to be killed.
     """
     with_grace_period = {task.name for task in spec.tasks if task.kill_grace_period}
-    server_launches = (task.launched for task in pod.tasks if not spec.ends(task.name))
+    server_launches = (task.launched_at for task in pod.tasks if not spec.ends(task.name))
     last_server_launch = max(server_launches, default=0.0)
     names = []
     for task in pod.tasks:
         was_cut_off = task.message.code is CauseCode.FAILED_OVER
-        if not has_code(task.stopping, CauseCode.FOR_BACKUP):
+        if not has_code(task.stop_cause, CauseCode.FOR_BACKUP):
             continue
         if task.state is not TaskState.KILLED and not was_cut_off:
             continue
@@ -167,10 +167,10 @@ def _complete_runs(ledger: Ledger, spec: PodSpec, pod: Pod, plan: str) -> list[i
         if other.type == pod.type and _is_in_definition(ledger, other)
     }
     own_results = results.pop(pod.name, InstanceResults(plan, pod.name))
-    return whole_runs(log, own_results, list(results.values()))
+    return runs_to_keep(log, own_results, list(results.values()))
 
 
-def _seconds_left(turn: Turn, now: float) -> float:
+def _seconds_left(turn: BackupTurn, now: float) -> float:
     """Return the task's time limit. A turn whose clock has not started has no deadline yet."""
     seconds = turn.deadline - now if turn.deadline else turn.seconds
     return max(1.0, seconds - REPORT_SECONDS)

@@ -25,7 +25,7 @@ def is_complete(launch: TaskLaunch) -> bool:
     return not needs_values and launch.transfer is None
 
 
-def encoded(launch: TaskLaunch) -> str:
+def encode_task_data(launch: TaskLaunch) -> str:
     """Return the launch as `TaskInfo.data`, which is JSON in base64."""
     if not is_complete(launch):
         return launch.encode()

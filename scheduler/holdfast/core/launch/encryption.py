@@ -12,7 +12,7 @@ before it sends the launch. A reference has the form `VOLUME_ID[@ORIGIN]:[SECRET
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from holdfast.core.instances.encryption import to_unlock
+from holdfast.core.instances.encryption import volumes_to_unlock
 from holdfast.core.records.encryption import Encryption
 from holdfast.core.records.replicated import Replicas
 from holdfast.core.records.reservations import Reservation
@@ -32,7 +32,7 @@ def volume_keys(
     The `reservation` has the local volumes. The ExecutorInfo names the replicated volumes (images
     in Ceph), whose records are in `replicas`.
     """
-    local = to_unlock(reservation.volumes, spec)
+    local = volumes_to_unlock(reservation.volumes, spec)
     keys = [_key(volume.id, volume.path, encryption) for volume, encryption in local]
     if replicas.volumes:
         replicated = replicas.encrypted(replicated_ids(executor).values())
@@ -46,7 +46,7 @@ def _key(volume_id: str, path: str, encryption: Encryption) -> VolumeKey:
     return VolumeKey(path, reference, encryption.identifier or UNPROVEN, encryption.new)
 
 
-def referred_to(key: VolumeKey) -> tuple[str, str, str]:
+def parse_key_reference(key: VolumeKey) -> tuple[str, str, str]:
     """Return the volume id, the secret and the origin in a reference. A missing part is ""."""
     name, _, secret = key.reference.partition(":")
     volume_id, _, origin = name.partition("@")
@@ -63,7 +63,7 @@ def as_mounted(
     """
     other_paths = {
         volume.id: disk_path(volume.path)
-        for volume, _ in to_unlock(reservation.volumes, spec)
+        for volume, _ in volumes_to_unlock(reservation.volumes, spec)
         if volume.kind is VolumeKind.MOUNT
     }
     resources = [dict(volume) for volume in volumes]

@@ -54,7 +54,7 @@ def executor_info(
     """
     uris = agent_uris(spec, for_agent)
     container = executor_container(service.name, spec, index, reservation.ports, replicated)
-    share = holding.share(settings.executor.cpus, settings.executor.memory_mb)
+    share = holding.portion(settings.executor.cpus, settings.executor.memory_mb)
     info = bare_executor_info(
         service,
         f"{spec.type}-{index}",

@@ -125,7 +125,7 @@ def pull_of(spec: PodSpec, task: TaskSpec, store: str = "") -> Pull | None:
     return Pull(store) if spec.image and needs_newer_executor else None
 
 
-def required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
+def features_required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
     """Return the features that any launch of the task can require.
 
     A launch computes its own requirements, so this builds a sample with all that the task may use.
@@ -153,7 +153,9 @@ def required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
     return sample.requires.union([features.PORT_CHECKS] if task.port_checks else [])
 
 
-def lacks_for(pod: Pod, running_spec: PodSpec | None, spec: PodSpec, task: str) -> list[str]:
+def missing_features_for(
+    pod: Pod, running_spec: PodSpec | None, spec: PodSpec, task: str
+) -> list[str]:
     """Return the features that the instance's running executor lacks to launch a task of `spec`.
 
     `running_spec` is the definition with which the live tasks were launched. If `spec` differs from
@@ -164,12 +166,12 @@ def lacks_for(pod: Pod, running_spec: PodSpec | None, spec: PodSpec, task: str) 
     if release.lacks_nothing:
         return []
     if running_spec is None or not pod_changed(running_spec, spec):
-        return release.lacks(required_by(spec, spec.task(task)))
-    of_all_tasks = (name for other in spec.tasks for name in required_by(spec, other))
+        return release.lacks(features_required_by(spec, spec.task(task)))
+    of_all_tasks = (name for other in spec.tasks for name in features_required_by(spec, other))
     return release.lacks((features.BASH, *of_all_tasks))
 
 
-def lacks_in_words(pod: Pod, lacking: Iterable[str]) -> str:
+def describe_missing_features(pod: Pod, lacking: Iterable[str]) -> str:
     """Return a message that names the features which the executor lacks, and the remedy."""
     return (
         f"the executor of {pod.name} (release {release_of(pod.executor).version}) lacks"
@@ -177,7 +179,7 @@ def lacks_in_words(pod: Pod, lacking: Iterable[str]) -> str:
     )
 
 
-def unmeasured(service: ServiceSpec, pods: Mapping[str, Pod]) -> Iterator[str]:
+def unmeasured_volume_warnings(service: ServiceSpec, pods: Mapping[str, Pod]) -> Iterator[str]:
     """Yield a message for each pod type with a `grow` rule whose executors measure no volumes."""
     for spec in service.pods:
         if not any(volume.grow for volume in spec.volumes):
@@ -188,7 +190,7 @@ def unmeasured(service: ServiceSpec, pods: Mapping[str, Pod]) -> Iterator[str]:
         names = sorted(name for name in releases if releases[name].lacks([features.VOLUME_USE]))
         if not names:
             continue
-        why = lacks_in_words(pods[names[0]], [features.VOLUME_USE])
+        why = describe_missing_features(pods[names[0]], [features.VOLUME_USE])
         if len(names) > 1:
             why += f". `holdfast version` lists {len(names) - 1} more"
         yield f"volumes of {spec.type} are not measured, so `grow` does nothing: {why}"

@@ -10,7 +10,7 @@ The executor verifies and caches a download whoever has fetched it.
 from collections.abc import Collection
 
 from holdfast.core.records.failures import FailureKind
-from holdfast.core.records.fetched import fetched_by_agent
+from holdfast.core.records.fetched_files import fetched_by_agent
 from holdfast.core.records.pods import Json, Pod
 from holdfast.core.tasks.status import ended_by_agent
 from holdfast.service.model import PodSpec
@@ -46,7 +46,7 @@ def failed_to_fetch(pod: Pod) -> bool:
     The agent then also fetches the *runtimes* (packaged programs, such as Python, that the
     scheduler serves). The executor's start script may lack curl, or may not reach the scheduler.
     """
-    failures = (task.failed for task in pod.tasks if task.failures and task.failed)
+    failures = (task.last_failure for task in pod.tasks if task.failure_count and task.last_failure)
     return any(failure.kind is FailureKind.FETCH for failure in failures)
 
 
@@ -82,9 +82,9 @@ def _executor_downloads(spec: PodSpec) -> set[str]:
 
 def _executor_fetch_error(pod: Pod) -> str:
     """Return the executor's message if it failed to fetch a file in the last launch, else ""."""
-    last_launch = max((task.launched for task in pod.tasks), default=0.0)
+    last_launch = max((task.launched_at for task in pod.tasks), default=0.0)
     for task in pod.tasks:
-        failure = task.failed if task.failures else None
+        failure = task.last_failure if task.failure_count else None
         if failure and failure.kind is FailureKind.FETCH and failure.at >= last_launch:
             return "" if ended_by_agent(task) else failure.text
     return ""

@@ -41,7 +41,7 @@ def with_idle_cpus(executor: Json, requirement: Requirement, pod: Pod) -> Json:
 
     labels = operations.as_labels({**parse_labels(executor["labels"]), LABEL: "true"})
     labelled = {**executor, "labels": labels}
-    idle_cpus = _reserved_cpus(spec) - _reserved_cpus(as_run_by(labelled, spec))
+    idle_cpus = _reserved_cpus(spec) - _reserved_cpus(with_cpus_left_by(labelled, spec))
     resources = []
     for resource in executor["resources"]:
         if resource["name"] == "cpus":
@@ -50,7 +50,7 @@ def with_idle_cpus(executor: Json, requirement: Requirement, pod: Pod) -> Json:
     return {**labelled, "resources": resources}
 
 
-def as_run_by(executor: Mapping[str, Any] | None, spec: PodSpec) -> PodSpec:
+def with_cpus_left_by(executor: Mapping[str, Any] | None, spec: PodSpec) -> PodSpec:
     """Return the pod's definition with the CPUs that this executor leaves to the tasks."""
     if executor is None or LABEL not in parse_labels(executor.get("labels")):
         return spec

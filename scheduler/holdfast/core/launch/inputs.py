@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from holdfast.core.launch.backup import NO_FACTS, BackupFacts
 from holdfast.core.launch.paused import SLEEP
 from holdfast.core.placement.difference import ReservedResources
-from holdfast.core.placement.owner import USUAL_SHARE, ExecutorShare
+from holdfast.core.placement.owner import DEFAULT_EXECUTOR_SHARE, ExecutorShare
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import NO_REPLICAS, Replicas
 from holdfast.core.records.reservations import Reservation
@@ -40,7 +40,7 @@ class LaunchSettings:
     None if the scheduler sends the values of secrets itself."""
     pause_command: str = SLEEP
     """The shell command that a task runs while an operator has paused it."""
-    executor: ExecutorShare = USUAL_SHARE
+    executor: ExecutorShare = DEFAULT_EXECUTOR_SHARE
     """The CPUs and memory that each executor gets beside those of its tasks."""
     domains: Domains = USUAL_DOMAINS
     """The DNS domains in the names of tasks and of virtual IPs."""
@@ -64,7 +64,7 @@ class Launch:
     """The instance's record after the launch. It has the new task ids and the ExecutorInfo."""
     tasks: tuple[TaskSpec, ...]
     """The tasks that start."""
-    holding: ReservedResources
+    reserved_resources: ReservedResources
     """The instance's reserved resources, from which each task takes its share."""
     peers: str
     """The other instances of the pod type with their addresses, as the value of a variable."""
@@ -74,7 +74,7 @@ class Launch:
     """The names of the tasks that an operator has paused. They start, but only sleep."""
     backup: BackupFacts = NO_FACTS
     """What a backup task must know of the other instances and of earlier backups."""
-    spares: bool = False
+    keeps_old_backups: bool = False
     """Whether a backup task must delete no old backups, because a restore may need them."""
     other_peers: Mapping[str, str] = field(default_factory=dict)
     """The addresses of other pod types that svc.yml asks for, by the name of their variable."""

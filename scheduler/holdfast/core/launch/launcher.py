@@ -11,29 +11,29 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core.instances.encryption import as_launched, keys_to_make
-from holdfast.core.instances.replace import CREATE
+from holdfast.core.instances.encryption import keys_to_make, reservation_for_launch
+from holdfast.core.instances.replace import CREATE_HOOK
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.backup_facts import backup_facts
 from holdfast.core.launch.executor_info import executor_info
 from holdfast.core.launch.executor_release import checks_stamps
 from holdfast.core.launch.fetching import failed_to_fetch, handed_to_agent
-from holdfast.core.launch.idle_cpus import as_run_by, with_idle_cpus
+from holdfast.core.launch.idle_cpus import with_cpus_left_by, with_idle_cpus
 from holdfast.core.launch.inputs import Launch, LaunchSettings
-from holdfast.core.launch.secrets import certified
+from holdfast.core.launch.secrets import certificate_record
 from holdfast.core.launch.task_info import task_infos
 from holdfast.core.placement.difference import Json, Placement
-from holdfast.core.records.backups_in_use import why_spared
+from holdfast.core.records.backup_turns import mode_of
+from holdfast.core.records.backups_in_use import why_removal_forbidden
 from holdfast.core.records.causes import VACANT
+from holdfast.core.records.external_writers import unfenced_volumes
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.step_status import RESTART
-from holdfast.core.records.task_records import Mount, Task
-from holdfast.core.records.turns import mode_of
-from holdfast.core.records.writers import unfenced_volumes
-from holdfast.core.replicated.attachments import mounts_for
+from holdfast.core.records.step_status import RESTART_RUN
+from holdfast.core.records.task_records import MountState, Task
+from holdfast.core.replicated.attachments import prepare_instance_mounts
 from holdfast.core.shortage import Signer
-from holdfast.core.stamps.launches import count_launch
+from holdfast.core.stamps.launches import assign_launch_number
 from holdfast.core.tasks.status import STEADY_SECONDS
 from holdfast.mesos import operations
 from holdfast.mesos.messages import AgentFeatures, TaskState
@@ -70,33 +70,35 @@ class Launcher:
         service = ledger.configs[requirement.config_id]
         # A new instance runs the hook `create` before its first task.
         previous = ledger.pods.get(name) or Pod(
-            requirement.spec.type, requirement.index, hook=CREATE
+            requirement.spec.type, requirement.index, pending_hook=CREATE_HOOK
         )
-        finished = ledger.configs.finished(previous)  # the one-off tasks that have completed
+        finished = ledger.configs.finished_tasks(previous)  # the one-off tasks that have completed
 
-        if requirement.join:
+        if requirement.joins_executor:
             executor = previous.executor
         else:
             executor = self._new_executor(requirement, placement, previous)
-        spec = as_run_by(executor, requirement.spec)
+        spec = with_cpus_left_by(executor, requirement.spec)
         on_agent = _for_launch_on(ledger, previous, placement.reservation.agent_id)
         tasks = self._task_records(requirement, on_agent, now)
 
-        reservation = as_launched(previous, placement.reservation, spec)
+        reservation = reservation_for_launch(previous, placement.reservation, spec)
         stamps = None
         if checks_stamps(executor):
             # Each launch raises a counter in the volumes, by which an older copy is recognized.
-            reservation, stamps = count_launch(ledger, reservation, now)
+            reservation, stamps = assign_launch_number(ledger, reservation, now)
         pod = replace(
             previous,
             reservation=reservation,
             tasks=tasks,
             executor=executor,
-            spared=_done_without_record(requirement, previous, finished, tasks),
-            restart=previous.restart if requirement.join else None,  # a new executor is a restart
+            tasks_counted_as_done=_done_without_record(requirement, previous, finished, tasks),
+            pending_restart=previous.pending_restart
+            if requirement.joins_executor
+            else None,  # a new executor is a restart
         )
         ledger.put_pod(pod)
-        ledger.key_orders += keys_to_make(  # the keys of new encrypted volumes
+        ledger.key_effects += keys_to_make(  # the keys of new encrypted volumes
             ledger.service.name, previous.reservation, placement.reservation
         )
         retention_lines = self._suspend_retention(requirement, pod)
@@ -107,12 +109,12 @@ class Launcher:
             identity=ledger.configs.pod_identity(requirement.config_id, spec.type),
             pod=pod,
             tasks=tuple(task for task in spec.tasks if task.name in requirement.tasks),
-            holding=placement.holding,
+            reserved_resources=placement.resources,
             peers=ledger.addresses[pod.type].without(pod),
             parameters=requirement.parameters,
             backup=backup_facts(ledger, spec, pod, requirement.tasks, now),
             paused=ledger.paused.get(name, frozenset()),
-            spares=bool(retention_lines),
+            keeps_old_backups=bool(retention_lines),
             replicas=ledger.replicas,
             agent=agent,
             stamps=stamps,
@@ -128,7 +130,9 @@ class Launcher:
             infos=task_infos(launch, self._settings),
         )
 
-        started = f"{', '.join(requirement.tasks)} of {name}" if requirement.join else name
+        started = (
+            f"{', '.join(requirement.tasks)} of {name}" if requirement.joins_executor else name
+        )
         log_lines = [f"starting {started} on {placement.reservation.hostname} {how}"]
         for task_name in finished:
             if task_name in requirement.tasks and not requirement.run:
@@ -147,11 +151,11 @@ class Launcher:
             requirement.index,
             id_,
             ledger.framework.current or "",
-            placement.holding,
+            placement.resources,
             self._settings,
             # After a failure, bypass the fetcher's cache, whose copy may be the cause.
-            cached=not any(task.failures for task in previous.tasks),
-            replicated=mounts_for(ledger, previous, spec, placement, id_),
+            cached=not any(task.failure_count for task in previous.tasks),
+            replicated=prepare_instance_mounts(ledger, previous, spec, placement, id_),
             for_agent=handed_to_agent(previous, spec),
             agent_fetches_runtimes=failed_to_fetch(previous),
         )
@@ -167,8 +171,10 @@ class Launcher:
             task, backup = pod.task(spec.name), spec.backup
             if task is None or backup is None or mode_of(pod, task, backup) is not Mode.BACK_UP:
                 continue
-            if why := why_spared(self._ledger, pod.name, backup):
-                self._ledger.observed.restores.sparing[pod.name, task.name] = task.id
+            if why := why_removal_forbidden(self._ledger, pod.name, backup):
+                self._ledger.observed.restores.launches_without_removal[pod.name, task.name] = (
+                    task.id
+                )
                 log_lines.append(
                     f"{task.name} of {pod.name} runs without `keep` and `prune`: {why}"
                 )
@@ -177,7 +183,7 @@ class Launcher:
     def _task_records(self, requirement: Requirement, pod: Pod, now: float) -> tuple[Task, ...]:
         """Return all task records of the instance after the launch, in the order of svc.yml."""
         tasks = {task.name: task for task in pod.tasks}
-        if not requirement.join:
+        if not requirement.joins_executor:
             # A new executor starts only where the entire reservation is offered, which proves that
             # no previous task runs. If Mesos reports one all the same, the scheduler kills it.
             vanished = [task for task in pod.tasks if not task.dead]
@@ -188,7 +194,7 @@ class Launcher:
                     task, state=TaskState.GONE, ready=False, since=now, message=VACANT
                 )
 
-        is_same_definition = self._ledger.configs.asks_the_same(
+        is_same_definition = self._ledger.configs.comparison_with(
             requirement.spec.type, requirement.config_id
         )
         for spec in requirement.spec.tasks:
@@ -223,18 +229,24 @@ class Launcher:
 
         # The crash backoff continues only after a recent failure under the same definition.
         failures, not_before = 0, 0.0
-        if previous is not None and is_retry and now - previous.not_before <= STEADY_SECONDS:
-            failures, not_before = previous.failures, previous.not_before
+        if previous is not None and is_retry and now - previous.backoff_ends_at <= STEADY_SECONDS:
+            failures, not_before = previous.failure_count, previous.backoff_ends_at
 
         # `reached` is the config id under which the task last reached its goal. A new run of a plan
         # must reach the goal again, and so must a vital task that returns to that definition.
-        reached = previous.reached if previous is not None and not requirement.run else None
+        reached = (
+            previous.goal_reached_under if previous is not None and not requirement.run else None
+        )
         if reached and is_vital and not is_retry and is_same_definition(reached):
             reached = None
 
         run = requirement.run
         if run is None:  # a relaunch continues the plan's run that the task was part of
-            run = previous.run if previous is not None and previous.run != RESTART else ""
+            run = (
+                previous.plan_run
+                if previous is not None and previous.plan_run != RESTART_RUN
+                else ""
+            )
 
         return Task(
             name=name,
@@ -242,17 +254,19 @@ class Launcher:
             config_id=requirement.config_id,
             state=TaskState.STAGING,
             since=now,
-            launched=now,
-            reached=reached,
-            run=run,
-            failures=failures,
-            not_before=not_before,
+            launched_at=now,
+            goal_reached_under=reached,
+            plan_run=run,
+            failure_count=failures,
+            backoff_ends_at=not_before,
             # A restarted server counts as down until it has been ready for min-ready-secs.
-            proving=now if is_vital and _has_served_before(pod, previous) else None,
+            min_ready_since=now if is_vital and _has_served_before(pod, previous) else None,
             paused=name in self._ledger.paused.get(requirement.name, ()),
-            certified=certified(self.signer, now) if spec.transport_encryption else None,
-            failed=previous.failed if previous else None,
-            mount=Mount.FAILED if previous and _may_still_be_mounted(previous) else None,
+            certificates=certificate_record(self.signer, now)
+            if spec.transport_encryption
+            else None,
+            last_failure=previous.last_failure if previous else None,
+            mount_state=MountState.FAILED if previous and _may_still_be_mounted(previous) else None,
         )
 
 
@@ -265,7 +279,11 @@ def _done_without_record(
     that: the task may come back, as in a rollback, and its work is still on the volumes.
     """
     recorded = {task.name for task in tasks}
-    done = {name: id_ for name, id_ in previous.spared.items() if name not in requirement.tasks}
+    done = {
+        name: id_
+        for name, id_ in previous.tasks_counted_as_done.items()
+        if name not in requirement.tasks
+    }
     done |= {name: id_ for name, id_ in finished.items() if name not in recorded}
     return done
 
@@ -279,7 +297,7 @@ def _for_launch_on(ledger: Ledger, pod: Pod, agent_id: str) -> Pod:
     if pod.reservation is None or pod.reservation.agent_id == agent_id:
         return pod
     tasks = (
-        replace(task, mount=Mount.FAILED)
+        replace(task, mount_state=MountState.FAILED)
         if task.unmounting and unfenced_volumes(ledger, pod, task)
         else task
         for task in pod.tasks
@@ -289,13 +307,15 @@ def _for_launch_on(ledger: Ledger, pod: Pod, agent_id: str) -> Pod:
 
 def _may_still_be_mounted(task: Task) -> bool:
     """Return whether the task's container was not destroyed, and its end is not confirmed."""
-    return task.mount is Mount.FAILED and not task.confirmed_stopped
+    return task.mount_state is MountState.FAILED and not task.confirmed_stopped
 
 
 def _has_served_before(pod: Pod, previous: Task | None) -> bool:
     """Return whether this launch restarts a task, and is not part of the first installation."""
-    if pod.was_installed or (pod.data_outlives_agent and pod.moved):
+    if pod.was_installed or (pod.data_outlives_agent and pod.address_before_move):
         return True
     return previous is not None and (
-        previous.reached is not None or previous.run == RESTART or previous.proving is not None
+        previous.goal_reached_under is not None
+        or previous.plan_run == RESTART_RUN
+        or previous.min_ready_since is not None
     )

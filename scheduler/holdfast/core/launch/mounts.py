@@ -48,7 +48,7 @@ def with_mounts(launch: TaskLaunch, pod: PodSpec, task: str) -> TaskLaunch:
     return launch._replace(mounts=tuple(mounts), templates=templates, secrets=secrets)
 
 
-def left_to_backup(launch: TaskLaunch) -> TaskLaunch:
+def without_absolute_mounts(launch: TaskLaunch) -> TaskLaunch:
     """Return the launch of a backup task with nothing mounted at the absolute paths.
 
     The backup program gets the list of mounts in a variable, and makes them itself for each command

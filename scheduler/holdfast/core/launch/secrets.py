@@ -16,7 +16,7 @@ from typing import Any
 from holdfast.core.launch.mounts import in_sandbox
 from holdfast.core.records.pods import Json
 from holdfast.core.records.reservations import Reservation
-from holdfast.core.records.task_records import Certified, Task
+from holdfast.core.records.task_records import Task, TaskCertificates
 from holdfast.core.shortage import PodSecrets, Signer
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import PodSpec, ServiceSpec, TaskSpec
@@ -39,7 +39,7 @@ _SPACE_LABEL = "DCOS_SPACE"
 
 
 @dataclass(frozen=True, slots=True)
-class Needs:
+class SecretNeeds:
     """The confidential material that the engine must have ready for a set of services."""
 
     secrets: frozenset[PodSecrets] = frozenset()
@@ -56,7 +56,7 @@ class Needs:
     directory in that repository, and its tasks need the credentials for it."""
 
 
-def needs(services: Collection[ServiceSpec]) -> Needs:
+def needs(services: Collection[ServiceSpec]) -> SecretNeeds:
     """Return what the pods of all these services need."""
     secrets: set[PodSecrets] = set()
     has_certificates = False
@@ -66,7 +66,7 @@ def needs(services: Collection[ServiceSpec]) -> Needs:
     for service in services:
         for pod in service.pods:
             if pod.secrets:
-                secrets.add(PodSecrets.of(pod))
+                secrets.add(PodSecrets.of_pod(pod))
             for task in pod.rerun_tasks:  # the tasks that run again when their inputs change
                 if task.secrets:
                     secrets.add(PodSecrets.of_task(pod, task))
@@ -75,7 +75,7 @@ def needs(services: Collection[ServiceSpec]) -> Needs:
                 has_certificates = True
             key_secrets.update(spec.secret for spec in pod.encryptions.values() if spec is not None)
             folders.update((service.name, folder.repository) for folder in pod.tool_folders)
-    return Needs(
+    return SecretNeeds(
         frozenset(secrets),
         has_certificates,
         frozenset(watched),
@@ -157,8 +157,8 @@ def has_references(executor: Json) -> bool:
 
 def secrets(spec: PodSpec, task: TaskSpec, executor: Json) -> tuple[Secret, ...]:
     """Return the task's own secrets, and those of its pod unless the agent resolves them."""
-    of_pod = () if has_references(executor) else PodSecrets.of(spec).handed()
-    return (*of_pod, *PodSecrets.of_task(spec, task).handed())
+    of_pod = () if has_references(executor) else PodSecrets.of_pod(spec).for_executor()
+    return (*of_pod, *PodSecrets.of_task(spec, task).for_executor())
 
 
 def tool_folders(spec: PodSpec, service: str) -> tuple[Secret, ...]:
@@ -251,14 +251,14 @@ def certificate_expiry(
 
 def certificates_end(task: Task) -> float:
     """Return the recorded expiry of the task's certificates, or else the usual one."""
-    return task.certified.ends if task.certified else task.launched + VALIDITY_SECONDS
+    return task.certificates.ends if task.certificates else task.launched_at + VALIDITY_SECONDS
 
 
-def certified(signer: Signer | None, launched: float) -> Certified | None:
+def certificate_record(signer: Signer | None, launched: float) -> TaskCertificates | None:
     """Return the record of the certificates of a task that is launched at that time.
 
     They expire no later than the certificate of their `signer`. Without a signer, return None.
     """
     if signer is None:
         return None
-    return Certified(min(launched + VALIDITY_SECONDS, signer.ends), signer.id)
+    return TaskCertificates(min(launched + VALIDITY_SECONDS, signer.ends), signer.id)

@@ -21,10 +21,10 @@ from holdfast.core.launch.executor_release import (
     release_of,
 )
 from holdfast.core.launch.inputs import Launch, LaunchSettings
-from holdfast.core.launch.mounts import left_to_backup, with_mounts
+from holdfast.core.launch.mounts import with_mounts, without_absolute_mounts
 from holdfast.core.launch.ports import port_checks
 from holdfast.core.placement.difference import Json
-from holdfast.core.records.half_restored import made_for, source_to_text
+from holdfast.core.records.half_restored import restore_label_of, source_to_text
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.reservations import Reservation
 from holdfast.core.records.task_records import Task
@@ -117,8 +117,8 @@ def _config_files(
     launch: Launch, spec: TaskSpec, task: Task, has_image: bool
 ) -> tuple[ConfigTemplate, ...]:
     """Return the config files that the executor writes for the task."""
-    is_restore = spec.backup is not None and launch.pod.source is not None
-    plan_name = task.run.rpartition("/")[0]  # a run's id is PLAN/NUMBER
+    is_restore = spec.backup is not None and launch.pod.restore_source is not None
+    plan_name = task.plan_run.rpartition("/")[0]  # a run's id is PLAN/NUMBER
     if is_restore or launch.spec.stops_for(plan_name):
         # The other tasks are stopped, so nothing else has written their files.
         configs = [config for other in launch.spec.tasks for config in other.configs]
@@ -151,10 +151,10 @@ def _as_backup_task(
     if spec.backup.member:  # one instance makes the backup for all
         names = (f"{launch.spec.type}-{index}" for index in range(launch.spec.count))
         other_instances = [name for name in names if name != launch.pod.name]
-    if launch.spares:  # a restore may need the old backups
+    if launch.keeps_old_backups:  # a restore may need the old backups
         spec = replace(spec, backup=replace(spec.backup, keep={}, prune=""))
     return as_backup(
-        left_to_backup(data),
+        without_absolute_mounts(data),
         spec,
         launch.service.name,
         launch.pod,
@@ -180,7 +180,9 @@ def _certificates(
 
     A restore in a pod without volumes is a client of the servers, and gets those of all its tasks.
     """
-    is_client = spec.backup is not None and launch.pod.source and not launch.spec.volume_paths
+    is_client = (
+        spec.backup is not None and launch.pod.restore_source and not launch.spec.volume_paths
+    )
     by_name_and_form: dict[tuple[str, str], Certificate] = {}
     for owner in launch.spec.tasks if is_client else (spec,):
         if not owner.transport_encryption:
@@ -225,21 +227,24 @@ def _replacement_variables(pod: Pod) -> dict[str, str]:
 
     An instance that is restored from a backup is the same member as before, and replaces none.
     """
-    if pod.replaced is None or pod.source is not None:
+    if pod.predecessor is None or pod.restore_source is not None:
         return {}
-    return {"REPLACED_IP": pod.replaced.ip, "REPLACED_HOSTNAME": pod.replaced.hostname}
+    return {"REPLACED_IP": pod.predecessor.ip, "REPLACED_HOSTNAME": pod.predecessor.hostname}
 
 
 def _move_variables(pod: Pod) -> dict[str, str]:
     """Return the address that the instance had before it was moved to this agent."""
-    if pod.moved is None:
+    if pod.address_before_move is None:
         return {}
-    return {"MOVED_FROM_IP": pod.moved.ip, "MOVED_FROM_HOSTNAME": pod.moved.hostname}
+    return {
+        "MOVED_FROM_IP": pod.address_before_move.ip,
+        "MOVED_FROM_HOSTNAME": pod.address_before_move.hostname,
+    }
 
 
 def restored_backup(launch: Launch, task: str) -> str:
     """Return a description of the backup that the task restores, or "" for any other task."""
-    source = launch.pod.source
+    source = launch.pod.restore_source
     if source is None or task != backup_task(source.backup):
         return ""
     return source_to_text(source, launch.service.name, launch.pod.name)
@@ -253,9 +258,9 @@ def _restore_variables(launch: Launch, task: str) -> dict[str, str]:
     """
     if backup := restored_backup(launch, task):
         return {ENV_RESTORES: backup}
-    if any(other.reached for other in launch.pod.tasks):
+    if any(other.goal_reached_under for other in launch.pod.tasks):
         return {}
-    if backup := made_for(launch.pod):
+    if backup := restore_label_of(launch.pod):
         return {ENV_MADE_FOR: backup}
     return {}
 
@@ -268,6 +273,6 @@ def _vanished_variables(reservation: Reservation) -> dict[str, str]:
 
 def _pending_hook(launch: Launch) -> Hook | None:
     """Return the hook of svc.yml, such as `create`, that must run before the tasks start."""
-    name = launch.pod.hook or ("move" if launch.pod.moved else "")
+    name = launch.pod.pending_hook or ("move" if launch.pod.address_before_move else "")
     spec = launch.spec.hooks.by_name.get(name)
     return Hook(name, spec.cmd, float(spec.timeout)) if spec else None

@@ -9,17 +9,17 @@ from collections.abc import Iterator, Mapping
 
 from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.launch.backup import CLEAN_UP_SECONDS
-from holdfast.core.launch.complete import encoded
+from holdfast.core.launch.complete import encode_task_data
 from holdfast.core.launch.inputs import NANOSECONDS, Launch, LaunchSettings
 from holdfast.core.launch.paused import as_paused
 from holdfast.core.launch.task_data import restored_backup, task_data
 from holdfast.core.placement.difference import Json
+from holdfast.core.records.backup_turns import mode_of
 from holdfast.core.records.half_restored import RESTORE_LABEL
-from holdfast.core.records.packed_executor import unpacked
+from holdfast.core.records.packed_executor import unpack_executor
 from holdfast.core.records.pin_label import PIN_LABEL, pin_label
 from holdfast.core.records.replicated import REPLICATED_LABEL
 from holdfast.core.records.task_records import Task
-from holdfast.core.records.turns import mode_of
 from holdfast.mesos.operations import as_labels
 from holdfast.service.model import (
     UNLIMITED,
@@ -39,12 +39,17 @@ INFINITE = "Infinity"
 
 def task_infos(launch: Launch, settings: LaunchSettings) -> list[Json]:
     """Return the TaskInfo messages of a LAUNCH. All have the instance's ExecutorInfo."""
-    return [{**info, "data": encoded(data)} for info, data in described(launch, settings)]
+    return [
+        {**info, "data": encode_task_data(data)}
+        for info, data in task_infos_with_data(launch, settings)
+    ]
 
 
-def described(launch: Launch, settings: LaunchSettings) -> Iterator[tuple[Json, TaskLaunch]]:
+def task_infos_with_data(
+    launch: Launch, settings: LaunchSettings
+) -> Iterator[tuple[Json, TaskLaunch]]:
     """Yield for each task its TaskInfo without the field `data`, and the content of that field."""
-    executor = unpacked(launch.pod.executor)
+    executor = unpack_executor(launch.pod.executor)
     records = {task.name: task for task in launch.pod.tasks}
     for spec in launch.tasks:
         if spec.name in launch.paused:
@@ -69,7 +74,7 @@ def _task_info(
         "name": f"{launch.spec.type}-{launch.pod.index}-{spec.name}",
         "task_id": {"value": task.id},
         "agent_id": {"value": launch.reservation.agent_id},
-        "resources": launch.holding.share(
+        "resources": launch.reserved_resources.portion(
             resources.cpus,
             resources.memory_mb,
             resources.gpus,
@@ -113,15 +118,19 @@ def _scheduler_labels(launch: Launch, task: Task) -> dict[str, str]:
     also have those facts of the record that Mesos has nowhere else.
     """
     reservation = launch.reservation
-    finished_tasks = (other.name for other in launch.pod.tasks if other.reached and other.dead)
-    certificate = f"{task.certified.ends:.0f} {task.certified.signer}" if task.certified else ""
+    finished_tasks = (
+        other.name for other in launch.pod.tasks if other.goal_reached_under and other.dead
+    )
+    certificate = (
+        f"{task.certificates.ends:.0f} {task.certificates.signer}" if task.certificates else ""
+    )
     optional = {
         "offer_region": reservation.region,
         "offer_zone": reservation.zone,
         "done": ",".join(finished_tasks),
-        "run": task.run,
+        "run": task.plan_run,
         RESTORE_LABEL: restored_backup(launch, task.name),
-        REPLICATED_LABEL: "true" if launch.pod.replicated else "",
+        REPLICATED_LABEL: "true" if launch.pod.replicated_volume_ids else "",
         PIN_LABEL: pin_label(launch.spec),
         "paused": "true" if task.paused else "",
         "certificate": certificate,

@@ -17,16 +17,16 @@ from dataclasses import replace
 
 from holdfast.core.disruption.gate import Gate
 from holdfast.core.instances.activity import activities
-from holdfast.core.instances.activity_table import NEW_DATA
-from holdfast.core.instances.availability import is_down, is_recent
+from holdfast.core.instances.activity_table import NEW_DATA_ACTIVITIES
+from holdfast.core.instances.availability import is_down, is_recently_restarted
 from holdfast.core.moves import switch as switching
 from holdfast.core.moves.failures import MoveFailureHandler, describe_relocation
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.move_doubt import why_held
-from holdfast.core.records.moves import ENDED, Move, MovePhase
+from holdfast.core.records.move_doubt import why_move_blocks_start
+from holdfast.core.records.moves import ENDED_MOVE_PHASES, Move, MovePhase
 from holdfast.core.records.pods import Pod
-from holdfast.core.tasks.progress import Reports
+from holdfast.core.tasks.progress import ProgressReports
 from holdfast.core.tasks.tracker import STAGING_SECONDS, TaskTracker
 from holdfast.mesos.messages import TaskState
 from holdfast_executor.contract import transfer
@@ -46,7 +46,7 @@ class MoveCleanup:
         *,
         gate: Gate,
         tasks: TaskTracker,
-        reports: Reports,
+        reports: ProgressReports,
         failures: MoveFailureHandler,
         request_all_offers: Callable[[float], None],
         on_session_removed: Callable[[str], object],
@@ -83,7 +83,7 @@ class MoveCleanup:
     def _remove_leftovers(self, move: Move, now: float) -> None:
         """Remove a session that is over once its tasks have ended. Then give up its target."""
         ledger = self._ledger
-        has_unwanted_target = move.target is not None and not move.copies
+        has_unwanted_target = move.target is not None and not move.wants_target
         is_kept_so_far = has_unwanted_target and not move.disposable
         if is_kept_so_far and switching.is_target_only_a_copy(ledger, move):
             move = replace(move, disposable=True)
@@ -109,7 +109,7 @@ class MoveCleanup:
             silent_since = max(task.since, reported_at, self._reconciled_at.get(move.pod, 0.0))
             if now - silent_since >= STAGING_SECONDS:
                 self._reconciled_at[move.pod] = now
-                self._tasks.ask((other.id for other in move.tasks if other.live), now)
+                self._tasks.reconcile((other.id for other in move.tasks if other.live), now)
 
     def _remove_session(self, move: Move) -> Move:
         """Store and return the move without its ended session."""
@@ -119,8 +119,8 @@ class MoveCleanup:
         self._on_session_removed(move.session.id)
         # Files that the receiver did not expect may be real data, so the target must be kept.
         found_files = move.session.receiver.fault == transfer.NOT_EMPTY
-        if found_files and move.pod in ledger.observed.doubted:
-            ledger.observed.doubted[move.pod] = frozenset()  # no witness can end the doubt
+        if found_files and move.pod in ledger.observed.doubted_moves:
+            ledger.observed.doubted_moves[move.pod] = frozenset()  # no witness can end the doubt
         move = replace(move, session=None, disposable=move.disposable and not found_files)
         ledger.put_move(move)
         return move
@@ -128,13 +128,13 @@ class MoveCleanup:
     def _give_up_target_unless_doubted(self, move: Move, now: float) -> None:
         """Give up the target. If it may have the instance's newest data, warn once instead."""
         name = move.pod
-        why_blocked = why_held(self._ledger, name)
+        why_blocked = why_move_blocks_start(self._ledger, name)
         if not why_blocked:
             log_line = switching.give_up_target(self._ledger, move, self._new_id, now)
             self._outbox.log(log_line, warning=not move.disposable)
             self._logged_warnings.pop(name, None)
             self._request_all_offers(now)
-        elif self._gate.reconciled and self._logged_warnings.get(name) != why_blocked:
+        elif self._gate.is_reconciled and self._logged_warnings.get(name) != why_blocked:
             self._logged_warnings[name] = why_blocked
             self._outbox.log(f"{name} does not start: {why_blocked}", warning=True)
 
@@ -148,8 +148,8 @@ class MoveCleanup:
         ledger = self._ledger
         has_sent = self._has_sent_data(move)
         if has_sent or move.target is None:
-            ledger.observed.doubted.pop(move.pod, None)
-        witness_ids = ledger.observed.doubted.get(move.pod)
+            ledger.observed.doubted_moves.pop(move.pod, None)
+        witness_ids = ledger.observed.doubted_moves.get(move.pod)
         witnesses = None if witness_ids is None else tuple(sorted(witness_ids))
         is_first_data = has_sent and not move.sent
         if witnesses != move.witnesses or is_first_data:
@@ -175,12 +175,14 @@ class MoveCleanup:
                 pod is None
                 or reservation is None
                 or is_on_source
-                or activities(ledger, move.pod, NEW_DATA)  # it is being replaced or restored
+                or activities(
+                    ledger, move.pod, NEW_DATA_ACTIVITIES
+                )  # it is being replaced or restored
             ):
                 self._failures.cancel(move, describe_relocation(pod), now)
             elif _has_started(ledger, pod):
                 self._complete(move, pod, now)
-        elif move.phase in ENDED and move.target is None and move.session is None:
+        elif move.phase in ENDED_MOVE_PHASES and move.target is None and move.session is None:
             is_open_failure = move.phase is MovePhase.FAILED and is_on_source
             has_expired = not is_open_failure and now - move.since >= KEPT_SECONDS
             if pod is None or has_expired:
@@ -192,8 +194,8 @@ class MoveCleanup:
         if move.paused is None and move.stopped_at is not None:
             move = replace(move, paused=now - move.stopped_at)
             self._ledger.put_move(move)
-        if not is_recent(pod):
-            self._ledger.put_move(move.entering(MovePhase.DONE, now))
+        if not is_recently_restarted(pod):
+            self._ledger.put_move(move.with_phase(MovePhase.DONE, now))
 
 
 def _has_started(ledger: Ledger, pod: Pod) -> bool:

@@ -22,19 +22,27 @@ from holdfast.core.instances import encryption, new_volumes
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.moves.target import SIZE_MARGIN, target_spec
 from holdfast.core.records.causes import HALF_COPY
-from holdfast.core.records.kept_kind import has_other_kind, has_storages, with_kept_kind
+from holdfast.core.records.kept_volume_kind import (
+    needs_conversion,
+    storage_classes_of,
+    with_present_volume_kind,
+)
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.replicated import Left, ReplicatedVolume
-from holdfast.core.replicated.copies import is_only_a_copy, used_later, why_in_doubt
-from holdfast.core.replicated.guardrails import forbidden_volumes
+from holdfast.core.records.replicated import ReplicatedVolume, VolumeRetirement
+from holdfast.core.replicated.guardrails import pod_volumes_breach
+from holdfast.core.replicated.move_copies import (
+    is_only_a_copy,
+    newer_found_volume_id,
+    why_newest_data_may_be_elsewhere,
+)
 from holdfast.core.replicated.supply import (
-    new_volume,
+    store_new_volume,
     wanted_size,
-    why_missing,
+    why_image_missing,
     why_no_new_volume,
-    why_unusable,
+    why_volumes_unusable,
 )
 from holdfast.service.model import PodSpec
 from holdfast.service.volume_kinds import LOCAL, storages_of, with_local_volumes
@@ -49,9 +57,9 @@ def is_needed(ledger: Ledger, pod: Pod, storage: str, new_key: bool = False) -> 
     """
     spec = ledger.service.pod(pod.type)
     non_local_volumes = [volume for volume in volumes_of(ledger, pod) if volume.outlives_agent]
-    encryption_differs = encryption.not_as_asked(spec, non_local_volumes)
+    encryption_differs = encryption.volumes_with_other_encryption(spec, non_local_volumes)
     needs_new_key = new_key and any(volume.encryption for volume in non_local_volumes)
-    kind_differs = has_other_kind(spec, pod, ledger.replicas)
+    kind_differs = needs_conversion(spec, pod, ledger.replicas)
     is_in_storage = not kind_differs and storage in storages_of(spec)
     if is_in_storage and not encryption_differs and not needs_new_key:
         return False
@@ -66,17 +74,19 @@ def _refuse_impossible_conversion(ledger: Ledger, pod: Pod, storage: str) -> Non
         raise Conflict(
             f"{pod.name} cannot move to {describe_storage(storage)}: {why}. Nothing was changed"
         )
-    if breach := forbidden_volumes(ledger, spec):
+    if breach := pod_volumes_breach(ledger, spec):
         raise Conflict(f"{pod.name} cannot move: {breach}. Nothing was changed")
-    if newer_id := used_later(ledger, pod.name):
+    if newer_id := newer_found_volume_id(ledger, pod.name):
         raise Conflict(
             f"{pod.name} cannot move: volume {newer_id} may have newer data. Nothing was changed."
             f" `holdfast explain {pod.name}` and `holdfast volumes list` tell more"
         )
-    storage_problem = why_no_new_volume(ledger.replicas, spec) or why_unusable(ledger.replicas, pod)
+    storage_problem = why_no_new_volume(ledger.replicas, spec) or why_volumes_unusable(
+        ledger.replicas, pod
+    )
     if storage_problem:
         raise Conflict(f"{pod.name} cannot move: {storage_problem}. Nothing was changed")
-    if for_key_source := encryption.missing_source(ledger.keys, spec.replicated_volumes):
+    if for_key_source := encryption.why_no_key_for_new_volume(ledger.keys, spec.replicated_volumes):
         raise Conflict(f"{pod.name} cannot move: it waits {for_key_source}. Nothing was changed")
 
 
@@ -95,7 +105,7 @@ def _why_definition_differs(ledger: Ledger, pod: Pod, storage: str) -> str | Non
         )
         defined = " and ".join(map(describe_storage, defined_storages)) or "no volume"
         return f"svc.yml asks for {defined}. First update the service with {keys} for its volumes"
-    present_paths = sorted(has_storages(pod, ledger.replicas))  # a mapping by volume path
+    present_paths = sorted(storage_classes_of(pod, ledger.replicas))  # a mapping by volume path
     defined_paths = sorted(spec.volume_paths)
     if present_paths != defined_paths:
         return (
@@ -119,14 +129,14 @@ def why_obsolete(ledger: Ledger, move: Move, pod: Pod) -> str | None:
     """
     if not move.storage:
         return None
-    if newer_id := used_later(ledger, pod.name):
+    if newer_id := newer_found_volume_id(ledger, pod.name):
         return f"it has used volume {newer_id} later than the records knew"
     spec = ledger.service.pod(pod.type)
-    if breach := forbidden_volumes(ledger, spec):
+    if breach := pod_volumes_breach(ledger, spec):
         return f"the policy no longer allows it: {breach}"
     if (
         _target_has_other_volumes(ledger, move, spec)
-        or encryption.not_as_asked(spec, target_images(ledger, move))
+        or encryption.volumes_with_other_encryption(spec, target_images(ledger, move))
         or _why_definition_differs(ledger, pod, move.storage)
     ):
         return "svc.yml asks for other volumes meanwhile"
@@ -135,7 +145,7 @@ def why_obsolete(ledger: Ledger, move: Move, pod: Pod) -> str | None:
 
 def _target_has_other_volumes(ledger: Ledger, move: Move, spec: PodSpec) -> bool:
     """Return whether the volumes made for the move differ from `spec` in paths or storages."""
-    if move.copies and move.target is not None and move.target.volumes:
+    if move.wants_target and move.target is not None and move.target.volumes:
         target_paths = {volume.path for volume in move.target.volumes}
         return target_paths != {volume.path for volume in spec.volumes}
     if not move.images:
@@ -154,7 +164,7 @@ def why_images_lost(ledger: Ledger, move: Move) -> str | None:
             return f"volume {image_id}, into which it was copied, was given up"
         if not is_only_a_copy(image):
             return f"volume {image_id} was used later than the records knew, and is kept"
-        if why := why_missing(ledger.replicas, image):
+        if why := why_image_missing(ledger.replicas, image):
             return why
     return None
 
@@ -163,13 +173,15 @@ def why_not_attachable(ledger: Ledger, move: Move, pod: Pod) -> str | None:
     """Return why a conversion cannot attach the replicated volumes of either side at present."""
     if not move.storage:
         return None
-    present_spec = with_kept_kind(ledger.service.pod(pod.type), pod, ledger.replicas)
-    if why := why_in_doubt(ledger, pod.name, present_spec):
+    present_spec = with_present_volume_kind(ledger.service.pod(pod.type), pod, ledger.replicas)
+    if why := why_newest_data_may_be_elsewhere(ledger, pod.name, present_spec):
         return why
-    if for_key := encryption.missing_key(ledger.keys, target_images(ledger, move)):
+    if for_key := encryption.why_key_missing(ledger.keys, target_images(ledger, move)):
         return f"it waits {for_key}"
-    pod_with_both_sides = replace(pod, replicated=(*pod.replicated, *move.images))
-    return why_unusable(ledger.replicas, pod_with_both_sides) or None
+    pod_with_both_sides = replace(
+        pod, replicated_volume_ids=(*pod.replicated_volume_ids, *move.images)
+    )
+    return why_volumes_unusable(ledger.replicas, pod_with_both_sides) or None
 
 
 def prepare_images(
@@ -183,7 +195,9 @@ def prepare_images(
     if move.storage and spec.replicated_volumes and not move.images:
         if why := why_no_new_volume(ledger.replicas, spec):
             return why
-        if for_key_source := encryption.missing_source(ledger.keys, spec.replicated_volumes):
+        if for_key_source := encryption.why_no_key_for_new_volume(
+            ledger.keys, spec.replicated_volumes
+        ):
             return f"it waits {for_key_source}"
         move = replace(move, images=_record_new_images(ledger, spec, pod, new_id, now))
         ledger.put_move(move)
@@ -203,8 +217,8 @@ def _record_new_images(
         data_mb = _needed_mb(ledger, pod, wanted.path, for_inodes=wanted.encryption is not None)
         with_overhead_mb = (data_mb + OVERHEAD_MB) / (1 - OVERHEAD)
         size_mb = max(wanted_size(ledger, pod.name, wanted), math.ceil(with_overhead_mb))
-        image = new_volume(ledger, pod.name, replace(wanted, size_mb=size_mb), new_id(), now)
-        ledger.replicated.put(replace(image, left=Left(HALF_COPY, now, partial=True)))
+        image = store_new_volume(ledger, pod.name, replace(wanted, size_mb=size_mb), new_id(), now)
+        ledger.replicated.put(replace(image, left=VolumeRetirement(HALF_COPY, now, partial=True)))
         image_ids.append(image.id)
     return tuple(image_ids)
 
@@ -217,9 +231,9 @@ def is_wait_blocked(ledger: Ledger, move: Move) -> bool:
     replicas = ledger.replicas
     stored_move = ledger.moves[move.pod]  # `move` may lack the images that were just requested
     for image in target_images(ledger, stored_move):
-        if image.created or image.id in replicas.troubles:
+        if image.created or image.id in replicas.failures:
             continue
-        if not replicas.why_away(image.storage):
+        if not replicas.why_unavailable(image.storage):
             return False
     return True
 
@@ -234,10 +248,10 @@ def _needed_mb(ledger: Ledger, pod: Pod, path: str, for_inodes: bool = False) ->
     for volume in volumes_of(ledger, pod):
         if volume.path != path:
             continue
-        use = ledger.observed.used.get(volume.id)
+        use = ledger.observed.volume_use.get(volume.id)
         sizes_mb.append(use.used * SIZE_MARGIN if use is not None else volume.size_mb)
         if for_inodes:
-            file_count = new_volumes.files_of(ledger.observed.evidence, volume)
+            file_count = new_volumes.count_files(ledger.observed.evidence, volume)
             sizes_mb.append(file_count * SIZE_MARGIN / FILES_PER_MB)
     return max(sizes_mb)
 
@@ -248,10 +262,10 @@ def spec_to_reserve(ledger: Ledger, move: Move, pod: Pod, same_host: bool) -> Po
     For a conversion it has the volumes of svc.yml, and local ones are enlarged to fit the data.
     `same_host` says that the target is on the host of the source.
     """
-    spec = target_spec(ledger, ledger.observed.used, pod, same_host)
+    spec = target_spec(ledger, ledger.observed.volume_use, pod, same_host)
     if not move.storage:
         return spec
-    defined = ledger.sized(ledger.service.pod(pod.type), pod.name)
+    defined = ledger.with_requested_sizes(ledger.service.pod(pod.type), pod.name)
     local_volumes = []
     for volume in defined.volumes:
         needed_mb = math.ceil(_needed_mb(ledger, pod, volume.path))

@@ -12,7 +12,7 @@ the instance starts again on its source.
 from dataclasses import replace
 
 from holdfast.core.moves.sessions import MoveFailure
-from holdfast.core.offers.cannot_encrypt import leave_out
+from holdfast.core.offers.cannot_encrypt import avoid_agent_for_encryption
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move, MovePhase
@@ -43,7 +43,9 @@ class MoveFailureHandler:
         """Schedule another session, look for another target, or end the move as FAILED."""
         if failure.code == CANNOT_ENCRYPT and move.target is not None:
             # For a while, no instance of this type is placed on that agent.
-            leave_out(self._ledger, move.target.agent_id, type_of(move.pod), failure.text, now)
+            avoid_agent_for_encryption(
+                self._ledger, move.target.agent_id, type_of(move.pod), failure.text, now
+            )
         has_stopped_instance = move.phase is MovePhase.STOPPED and not move.offline
         targets_tried = len(move.avoid) + 1
         may_change_target = failure.blames_target and not move.to and targets_tried < MAX_TARGETS
@@ -61,7 +63,7 @@ class MoveFailureHandler:
         """End the session. After a delay, a new session continues the copy on the same target."""
         self._outbox.log(f"the copy of {move.pod} is interrupted, and goes on: {why}")
         retrying = replace(
-            move.entering(MovePhase.COPYING, now).without_session(),
+            move.with_phase(MovePhase.COPYING, now).with_session_over(),
             failures=move.failures + 1,
             not_before=now + RETRY_SECONDS * 2**move.failures,
             message=why,
@@ -71,13 +73,15 @@ class MoveFailureHandler:
     def start_over(self, move: Move, why: str, now: float) -> None:
         """Abandon the target, and let the move wait for a new target."""
         self._outbox.log(f"the move of {move.pod} needs another target: {why}")
-        waiting = move.entering(MovePhase.WAITING, now).without_session()
+        waiting = move.with_phase(MovePhase.WAITING, now).with_session_over()
         self._ledger.put_move(replace(waiting, target_host="", failures=0, message=why, images=()))
 
     def fail(self, move: Move, why: str, now: float) -> None:
         """End the move as FAILED. The instance stays on its source."""
         self._end(move, MovePhase.FAILED, why, now)
-        with_data = "" if move.reattaches(self._ledger.pods[move.pod]) else " with all its data"
+        with_data = (
+            "" if move.only_reattaches(self._ledger.pods[move.pod]) else " with all its data"
+        )
         stays = f"It stays on {move.source_host}{with_data}"
         self._outbox.log(f"the move of {move.pod} has failed: {why}. {stays}", warning=True)
 
@@ -87,7 +91,7 @@ class MoveFailureHandler:
         self._outbox.log(f"the move of {move.pod} is cancelled: {why}")
 
     def _end(self, move: Move, phase: MovePhase, why: str, now: float) -> None:
-        self._ledger.put_move(replace(move.entering(phase, now).without_session(), message=why))
+        self._ledger.put_move(replace(move.with_phase(phase, now).with_session_over(), message=why))
 
 
 def describe_relocation(pod: Pod | None) -> str:

@@ -23,7 +23,7 @@ from holdfast.core.moves import conversion
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.difference import Json, Placement
 from holdfast.core.placement.owner import ExecutorShare
-from holdfast.core.placement.pool import AgentPool, Free
+from holdfast.core.placement.pool import AgentPool, FreeResources
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import (
     MOVE_LABEL,
@@ -33,11 +33,11 @@ from holdfast.core.records.moves import (
     Move,
     TransferTask,
 )
-from holdfast.core.records.packed_executor import unpacked
+from holdfast.core.records.packed_executor import unpack_executor
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.records.reservations import Reservation
-from holdfast.core.replicated.attachments import mounts_of
+from holdfast.core.replicated.attachments import prepare_volume_mounts
 from holdfast.core.shortage import PodSecrets
 from holdfast.mesos import operations
 from holdfast.mesos.scalars import scalar_text
@@ -106,7 +106,7 @@ class TransferLaunches:
         `image_store` is the agent's directory for container images, or "" if that is unknown.
         """
         assert move.session is not None
-        reserved = placement.holding
+        reserved = placement.resources
         volumes = as_mounted(reserved.volumes, placement.reservation, None)
         executor, task_resources = self._new_executor(
             pod, [reserved.cpus, reserved.mem], volumes, move.failures
@@ -139,7 +139,7 @@ class TransferLaunches:
         launch = TaskLaunch.decode(receiver["data"])._replace(
             container=task_container(self._ledger.service.name, spec, pod.index, spec.tasks[0]),
             pull=pull._replace(own_network=False),
-            secrets=PodSecrets.of(spec).handed() if secret_space is None else (),
+            secrets=PodSecrets.of_pod(spec).for_executor() if secret_space is None else (),
         )
         return {**receiver, "executor": executor, "data": launch.encode()}
 
@@ -154,7 +154,7 @@ class TransferLaunches:
         sender = move.session.sender
         assert sender is not None
         if pod.has_live_tasks:
-            return self._task_info(move, pod, sender, unpacked(pod.executor), [], extras)
+            return self._task_info(move, pod, sender, unpack_executor(pod.executor), [], extras)
         offered = [
             resource
             for resource_id in sorted(source.resource_ids)
@@ -164,7 +164,7 @@ class TransferLaunches:
         volumes = [resource.raw for resource in offered if resource.persistence_id is not None]
         volumes = as_mounted(volumes, source, self._ledger.spec_of(pod))
         executor, task_resources = self._new_executor(pod, cpus_and_memory, volumes, move.failures)
-        images = [self._ledger.replicas.volumes[image_id] for image_id in pod.replicated]
+        images = [self._ledger.replicas.volumes[image_id] for image_id in pod.replicated_volume_ids]
         self._mount_replicated(executor, images, source)
         return self._task_info(move, pod, sender, executor, task_resources, extras)
 
@@ -184,8 +184,8 @@ class TransferLaunches:
             return
         launch_id = claim_prefix + executor["executor_id"]["value"]
         volume_ids = [volume.id for volume in volumes]
-        mounts = mounts_of(
-            self._ledger, volumes[0].pod, volumes, reservation, launch_id, busy=volume_ids
+        mounts = prepare_volume_mounts(
+            self._ledger, volumes[0].pod, volumes, reservation, launch_id, unmounting_ids=volume_ids
         )
         executor["container"] = {"type": MESOS, "volumes": mounts}
 
@@ -245,7 +245,7 @@ class TransferLaunches:
         resources = [*reserved_resources, *extras.resources]
         memory_mb = sum(part["scalar"]["value"] for part in resources if part["name"] == "mem")
         # With `fresh`, the receiver refuses a volume whose files are not an unfinished copy.
-        has_only_half_copy = move.sent and move.pod not in ledger.observed.doubted
+        has_only_half_copy = move.sent and move.pod not in ledger.observed.doubted_moves
         transfer = Transfer(
             session=move.session.id,
             sends=is_sender,
@@ -302,10 +302,10 @@ def borrow_resources(
         }
     refusal = None
     for role in dict.fromkeys((reservation.pre_reserved_role, ANY_ROLE)):  # each role once
-        free = pool.free(role)  # a copy
+        free = pool.copy_of_free(role)  # a copy
         extras = _borrow_from_role(free, from_reservation, needs_port)
         if isinstance(extras, TransferExtras):
-            pool.leave(free)
+            pool.set_free(free)
             return extras
         refusal = refusal or extras
     assert refusal is not None
@@ -316,7 +316,7 @@ def borrow_resources(
 
 
 def _borrow_from_role(
-    free: Free, from_reservation: dict[str, float], needs_port: bool
+    free: FreeResources, from_reservation: dict[str, float], needs_port: bool
 ) -> TransferExtras | Refusal:
     """Subtract from `free` what a transfer task needs and can use, and return those resources.
 

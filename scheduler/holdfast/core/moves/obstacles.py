@@ -11,12 +11,16 @@ service in memory.
 
 from collections.abc import Mapping
 
-from holdfast.core.instances.activity import obstacle
-from holdfast.core.instances.activity_signs import Records
-from holdfast.core.instances.activity_table import OF_PEERS, REFUSE, WAIT, Activity
-from holdfast.core.instances.encryption import missing_key, missing_source, unproven_secret
+from holdfast.core.instances.activity import why_blocked
+from holdfast.core.instances.activity_signs import ActivityRecords
+from holdfast.core.instances.activity_table import CHECKED_BY_GATE, REFUSE, WAIT, Activity
+from holdfast.core.instances.encryption import (
+    why_key_missing,
+    why_no_key_for_new_volume,
+    why_secret_unproven,
+)
 from holdfast.core.instances.volumes import volumes_of
-from holdfast.core.launch.executor_release import lacks_in_words, release_of
+from holdfast.core.launch.executor_release import describe_missing_features, release_of
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move
 from holdfast.core.records.pods import Pod
@@ -49,42 +53,42 @@ def why_source_unreadable(pod: Pod) -> str | None:
     return None
 
 
-def why_not_copyable(records: Records, pod: Pod) -> str | None:
+def why_not_copyable(records: ActivityRecords, pod: Pod) -> str | None:
     """Return why the instance cannot be copied yet. `records` is the ledger or a snapshot of it."""
     source = pod.reservation
     assert source is not None
     # Another operation on the instance, such as a restore, may rule out a move.
-    if other_operation := obstacle(records, Activity.MOVE, pod.name, REFUSE):
+    if other_operation := why_blocked(records, Activity.MOVE, pod.name, REFUSE):
         return other_operation
-    has_pending_hook = pod.hook is not None
+    has_pending_hook = pod.pending_hook is not None
     if not pod.tasks or not source.confirmed or has_pending_hook:
         return f"it has not started on {source.hostname} yet"
-    if source.certain.volumes != {volume.id for volume in source.volumes}:
+    if source.surely_existing.volumes != {volume.id for volume in source.volumes}:
         return "one of its volumes is being created"
     # The task that sends the data would join the running executor, which may be too old for that.
     if pod.has_live_tasks and not pod.data_outlives_agent:
         missing_features = release_of(pod.executor).lacks([features.TRANSFER])
         if missing_features:
-            return lacks_in_words(pod, missing_features)
+            return describe_missing_features(pod, missing_features)
     return None
 
 
-def why_key_missing(ledger: Ledger, pod: Pod, move: Move | None = None) -> str | None:
+def why_key_unavailable(ledger: Ledger, pod: Pod, move: Move | None = None) -> str | None:
     """Return which encryption key the copy must wait for.
 
     The copy needs the keys of the source's volumes and of the volumes that `move` has made on its
     target. It also needs the means to make keys for target volumes that do not exist yet.
     """
     keys = ledger.keys
-    target = move.target if move is not None and move.copies else None
+    target = move.target if move is not None and move.wants_target else None
     target_volumes = target.volumes if target else ()
     defined_spec = ledger.service.pod(pod.type)
     launched_spec = ledger.spec_of(pod) if pod.tasks and pod.local_volumes else None
     for_key = (
-        missing_key(keys, volumes_of(ledger, pod), launched_spec)
-        or missing_key(keys, target_volumes)
-        or missing_source(keys, defined_spec.volumes, target_volumes)
-        or unproven_secret(ledger, defined_spec)
+        why_key_missing(keys, volumes_of(ledger, pod), launched_spec)
+        or why_key_missing(keys, target_volumes)
+        or why_no_key_for_new_volume(keys, defined_spec.volumes, target_volumes)
+        or why_secret_unproven(ledger, defined_spec)
     )
     return f"it waits {for_key}" if for_key else None
 
@@ -112,9 +116,9 @@ def why_source_disk_full(volume_use: Mapping[str, VolumeUse], pod: Pod) -> str |
 def why_stop_must_wait(ledger: Ledger, pod: Pod) -> str | None:
     """Return why the move must not stop the instance yet: a full disk, or another operation.
 
-    Switchovers and drills (`OF_PEERS`) do not count here. The disruption gate, which the move asks
-    next and which limits intentional stops, considers them.
+    Switchovers and drills (`CHECKED_BY_GATE`) do not count here. The disruption gate, which the
+    move asks next and which limits intentional stops, considers them.
     """
-    if why := why_source_disk_full(ledger.observed.used, pod):
+    if why := why_source_disk_full(ledger.observed.volume_use, pod):
         return why
-    return obstacle(ledger, Activity.MOVE, pod.name, WAIT, but=OF_PEERS) or None
+    return why_blocked(ledger, Activity.MOVE, pod.name, WAIT, ignored=CHECKED_BY_GATE) or None

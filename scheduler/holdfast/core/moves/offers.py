@@ -22,29 +22,45 @@ role.
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from holdfast.core.disruption.cordon import closed
-from holdfast.core.instances.activity import obstacle
-from holdfast.core.instances.activity_table import OF_PEERS, WAIT, Activity
+from holdfast.core.disruption.cordon import maintenance_refusal
+from holdfast.core.instances.activity import why_blocked
+from holdfast.core.instances.activity_table import CHECKED_BY_GATE, WAIT, Activity
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.encryption import keys_to_make
 from holdfast.core.launch.executor_release import checks_stamps
 from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.moves import conversion, launch
-from holdfast.core.moves.obstacles import why_key_missing, why_not_copyable, why_source_disk_full
-from holdfast.core.offers.agent_features import Inspections
-from holdfast.core.offers.cannot_encrypt import left_out
-from holdfast.core.offers.near import NearFirst
+from holdfast.core.moves.obstacles import (
+    why_key_unavailable,
+    why_not_copyable,
+    why_source_disk_full,
+)
+from holdfast.core.offers.agent_features import AgentInspections
+from holdfast.core.offers.cannot_encrypt import encryption_refusal
+from holdfast.core.offers.near_replicas import NearReplicaSearch
 from holdfast.core.offers.offered_agents import OfferedAgents
 from holdfast.core.outbox import Outbox
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.difference import Json, Placement
-from holdfast.core.placement.evaluate import has_volumes, missing_parts, place, resume
-from holdfast.core.placement.owner import Owner, role_for
+from holdfast.core.placement.evaluate import (
+    are_all_volumes_offered,
+    missing_parts,
+    place_new_instance,
+    place_on_reservation,
+)
+from holdfast.core.placement.owner import ReservationOwner, role_for
 from holdfast.core.placement.pool import AgentPool, PoolKey
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.moves import RECEIVER, SENDER, Move, MovePhase, Session, TransferTask
+from holdfast.core.records.moves import (
+    RECEIVER,
+    SENDER,
+    Move,
+    MovePhase,
+    TransferSession,
+    TransferTask,
+)
 from holdfast.core.records.pods import Pod
-from holdfast.core.stamps.launches import count_launch
+from holdfast.core.stamps.launches import assign_launch_number
 from holdfast.mesos import operations
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
@@ -80,7 +96,7 @@ class MoveOffers:
         outbox: Outbox,
         settings: LaunchSettings,
         new_id: Callable[[], str],
-        inspections: Inspections,
+        inspections: AgentInspections,
     ) -> None:
         self._ledger = ledger
         """The service's records in memory."""
@@ -89,7 +105,7 @@ class MoveOffers:
         self._new_id = new_id
         self._inspections = inspections
         """Knows the features of agents, such as their isolators."""
-        self._near_replicas = NearFirst(ledger, inspections)
+        self._near_replicas = NearReplicaSearch(ledger, inspections)
         """Prefers agents that are near the storage of replicated volumes."""
         self._launches = launch.TransferLaunches(ledger, settings, new_id)
         self._requests: dict[str, _OfferRequest] = {}
@@ -116,24 +132,24 @@ class MoveOffers:
         self._requests[move.pod] = request
         return now - request.since, dict(request.refusals)
 
-    def needs(self, now: float) -> Iterator[str]:
+    def offer_needs(self, now: float) -> Iterator[str]:
         """Yield a label for each need of offers. A new label makes the core send REVIVE.
 
         A move with a target always has a need, so that offers are not suppressed. The restart of
         the stopped instance then does not have to wait for them.
         """
         for name, move in self._ledger.moves.items():
-            if move.copies:
+            if move.wants_target:
                 yield f"the move {move.id}"
             request = self._requests.get(name)
             if request is not None:
-                search_round = "" if move.copies else (now - request.since) // SEARCH_SECONDS
+                search_round = "" if move.wants_target else (now - request.since) // SEARCH_SECONDS
                 yield f"the move {request.key} {search_round}"
 
-    def agents(self) -> Iterator[str]:
+    def awaited_agents(self) -> Iterator[str]:
         """Yield the ids of the source and target agents whose offers are needed again soon."""
         for name, move in self._ledger.moves.items():
-            if not move.copies:
+            if not move.wants_target:
                 continue
             has_both_tasks = move.session and move.session.sender and not move.session.over
             if has_both_tasks and move.phase is MovePhase.COPYING:
@@ -143,8 +159,8 @@ class MoveOffers:
                 yield move.target.agent_id
                 yield pod.reservation.agent_id
 
-    def use(
-        self, owner: Owner, agents: OfferedAgents, region: str | None, now: float
+    def use_offers(
+        self, owner: ReservationOwner, agents: OfferedAgents, region: str | None, now: float
     ) -> Iterator[Launched]:
         """Match the offers with the requests, and yield the offer operations for each agent.
 
@@ -179,12 +195,12 @@ class MoveOffers:
         """Return by hostname why the move can use no offer at present. It is empty if it can."""
         ledger = self._ledger
         # After a restore of the records, a task that they lack may be running on the target.
-        if task_id := ledger.observed.unrecorded.instance(move.pod, ledger.task_prefix):
+        if task_id := ledger.observed.unrecorded.running_task_of(move.pod, ledger.task_prefix):
             return {move.target_host or move.source_host: f"{task_id} runs, but no record knows it"}
         why = (
             conversion.why_images_lost(ledger, move)
             or conversion.why_not_attachable(ledger, move, pod)
-            or why_key_missing(ledger, pod, move)
+            or why_key_unavailable(ledger, pod, move)
         )
         if not why:
             return {}
@@ -196,11 +212,11 @@ class MoveOffers:
     def _is_type_moving(self, pod_type: str) -> bool:
         """Return whether an instance of the type has a target. They move one at a time."""
         moves = self._ledger.moves
-        return any(move.copies and type_of(name) == pod_type for name, move in moves.items())
+        return any(move.wants_target and type_of(name) == pod_type for name, move in moves.items())
 
     def _reserve_target(
         self,
-        owner: Owner,
+        owner: ReservationOwner,
         move: Move,
         pod: Pod,
         agents: OfferedAgents,
@@ -222,20 +238,24 @@ class MoveOffers:
         def try_agent(pool: AgentPool) -> Placement | Refusal:
             if pool.hostname in move.avoid:
                 return Refusal("move", "it was tried, and was of no use")
-            free_before = pool.free(spec.pre_reserved_role)
+            free_before = pool.copy_of_free(spec.pre_reserved_role)
             refusal = (
-                closed(ledger, pool.hostname, pool.unavailability, now)  # for maintenance
-                or self._inspections.refusal(spec, pool, now, pod)
-                or left_out(ledger, spec, pool, now)
+                maintenance_refusal(
+                    ledger, pool.hostname, pool.unavailability, now
+                )  # for maintenance
+                or self._inspections.check_agent(spec, pool, now, pod)
+                or encryption_refusal(ledger, spec, pool, now)
             )
             if refusal:
                 return refusal
-            placed = place(owner, spec, pod.name, pool, peers, region, self._new_id, source.ports)
-            if isinstance(placed, Refusal) or move.reattaches(pod):
+            placed = place_new_instance(
+                owner, spec, pod.name, pool, peers, region, self._new_id, source.ports
+            )
+            if isinstance(placed, Refusal) or move.only_reattaches(pod):
                 return placed
             extras = self._launches.borrow(pool, placed.reservation, needs_port=True)
             if isinstance(extras, Refusal):
-                pool.leave(free_before)  # undo the placement
+                pool.set_free(free_before)  # undo the placement
                 return extras
             receiver_extras.append(extras)
             return placed
@@ -245,7 +265,7 @@ class MoveOffers:
                 return pool.hostname != move.to
             return pool.hostname == source.hostname
 
-        excluded_ids = {pool.agent_id for pool in agents.by_key.values() if is_excluded(pool)}
+        excluded_ids = {pool.agent_id for pool in agents.pools_by_key.values() if is_excluded(pool)}
         role = role_for(ledger.service, spec.pre_reserved_role)
         if spec.data_outlives_agent:
             result = self._near_replicas.place(
@@ -257,13 +277,13 @@ class MoveOffers:
             request.refusals.update(result or {})
             return None
         host = result.reservation.hostname
-        if move.reattaches(pod):
+        if move.only_reattaches(pod):
             self._outbox.log(f"reserving room for {pod.name} on {host}")
-            reserved = replace(move.entering(MovePhase.RESERVED, now), target_host=host)
+            reserved = replace(move.with_phase(MovePhase.RESERVED, now), target_host=host)
             ledger.put_move(replace(reserved, target=result.reservation, disposable=True))
-            return result.pool, operations.accepting(reserve=result.reserve)
+            return result.pool_key, operations.accepting(reserve=result.reserve)
         self._outbox.log(f"copying {pod.name} from {source.hostname} to {host}")
-        copying = replace(move.entering(MovePhase.COPYING, now), target_host=host)
+        copying = replace(move.with_phase(MovePhase.COPYING, now), target_host=host)
         return self._launch_receiver(copying, pod, result, receiver_extras[-1], now)
 
     def _confirm_target(self, move: Move, agents: OfferedAgents) -> None:
@@ -273,15 +293,15 @@ class MoveOffers:
         """
         target = move.target
         assert target is not None
-        pool = agents.holding(target)
+        pool = agents.pool_that_offers(target)
         if pool is None or pool.agent_id != target.agent_id or target.confirmed:
             return
-        if not missing_parts(target, pool.seen(target)):
-            self._ledger.put_move(replace(move, target=target.settled()))
+        if not missing_parts(target, pool.offered_parts(target)):
+            self._ledger.put_move(replace(move, target=target.with_all_existing()))
 
     def _relaunch_receiver(
         self,
-        owner: Owner,
+        owner: ReservationOwner,
         move: Move,
         pod: Pod,
         agents: OfferedAgents,
@@ -293,22 +313,26 @@ class MoveOffers:
         target = move.target
         assert target is not None
         role = role_for(ledger.service, target.pre_reserved_role)
-        pool = agents.holding(target) or agents.by_key.get(PoolKey(target.agent_id, role))
+        pool = agents.pool_that_offers(target) or agents.pools_by_key.get(
+            PoolKey(target.agent_id, role)
+        )
         if pool is None:
             return None
         # After a restore of the records, a task that they lack may have used the target until now.
-        just_used_agent_id = ledger.observed.unrecorded.releasing(pod.name, ledger.task_prefix, now)
+        just_used_agent_id = ledger.observed.unrecorded.agent_of_ended_task(
+            pod.name, ledger.task_prefix, now
+        )
         if just_used_agent_id == target.agent_id:
             return None
-        free_before = pool.free(target.pre_reserved_role)
+        free_before = pool.copy_of_free(target.pre_reserved_role)
         spec = conversion.spec_to_reserve(ledger, move, pod, same_host=move.to == move.source_host)
-        placement = resume(owner, spec, pod.name, target, pool, self._new_id)
+        placement = place_on_reservation(owner, spec, pod.name, target, pool, self._new_id)
         if isinstance(placement, Refusal):
             request.refusals[move.target_host] = str(placement)
             return None
         extras = self._launches.borrow(pool, placement.reservation, needs_port=True)
         if isinstance(extras, Refusal):
-            pool.leave(free_before)  # undo the placement
+            pool.set_free(free_before)  # undo the placement
             request.refusals[move.target_host] = str(extras)
             return None
         return self._launch_receiver(move, pod, placement, extras, now)
@@ -321,17 +345,17 @@ class MoveOffers:
         target = placement.reservation
         receiver_id = self._launches.new_task_id(pod, RECEIVER)
         receiver = TransferTask(receiver_id, target.agent_id, TaskState.STAGING, now)
-        session = Session(self._new_id(), extras.port, receiver)
-        ledger.key_orders += keys_to_make(ledger.service.name, move.target, target)
+        session = TransferSession(self._new_id(), extras.port, receiver)
+        ledger.key_effects += keys_to_make(ledger.service.name, move.target, target)
         # A sender that does not know stamps copies the source's stamp to the target, as data.
         if _sender_checks_stamps(pod):
-            target, stamps = count_launch(ledger, target, now)
+            target, stamps = assign_launch_number(ledger, target, now)
             extras = replace(extras, stamps=stamps)
         move = replace(move, target=target, session=session)
         ledger.put_move(move)
-        agent_features = self._inspections.features(receiver.agent_id)
+        agent_features = self._inspections.features_of(receiver.agent_id)
         image_store = agent_features.image_store if agent_features else ""
-        return placement.pool, operations.accepting(
+        return placement.pool_key, operations.accepting(
             unreserve=placement.unreserve,
             reserve=placement.reserve,
             create=placement.create,
@@ -358,7 +382,7 @@ class MoveOffers:
             request.refusals[move.source_host] = str(extras)
             return None
         if source.volumes and _sender_checks_stamps(pod):
-            source, stamps = count_launch(ledger, source, now)
+            source, stamps = assign_launch_number(ledger, source, now)
             extras = replace(extras, stamps=stamps)
             pod = replace(pod, reservation=source)
             ledger.put_pod(pod)
@@ -367,7 +391,7 @@ class MoveOffers:
         session = replace(move.session, sender=sender, executor=pod.executor_id)
         move = replace(move, session=session)
         if not is_beside_tasks:
-            move = replace(move.entering(MovePhase.STOPPED, now), offline=True, stopped_at=None)
+            move = replace(move.with_phase(MovePhase.STOPPED, now), offline=True, stopped_at=None)
             self._outbox.log(f"{pod.name} does not run, and stays down while it is copied")
         ledger.put_move(move)
         return pool.key, [operations.launch([self._launches.sender_info(move, pod, pool, extras)])]
@@ -379,18 +403,20 @@ class MoveOffers:
         assert source is not None
         if pod.has_live_tasks:
             role = role_for(ledger.service, source.pre_reserved_role)
-            pool = agents.by_key.get(PoolKey(source.agent_id, role))
+            pool = agents.pools_by_key.get(PoolKey(source.agent_id, role))
         else:
-            pool = agents.holding(source)
+            pool = agents.pool_that_offers(source)
         if pool is None or pod.name in agents.resized:
             return None
-        if why_not_copyable(ledger, pod) or why_source_disk_full(ledger.observed.used, pod):
+        if why_not_copyable(ledger, pod) or why_source_disk_full(ledger.observed.volume_use, pod):
             return None
         if pod.has_live_tasks:
             # The sender joins the instance's executor, so a task must keep that executor alive.
-            may_start = any(t.state is TaskState.RUNNING and not t.stopping for t in pod.tasks)
+            may_start = any(t.state is TaskState.RUNNING and not t.stop_cause for t in pod.tasks)
         else:
-            may_start = self._stays_down(pod, now) and has_volumes(source, pool.seen(source))
+            may_start = self._stays_down(pod, now) and are_all_volumes_offered(
+                source, pool.offered_parts(source)
+            )
         return pool if may_start else None
 
     def _stays_down(self, pod: Pod, now: float) -> bool:
@@ -407,8 +433,10 @@ class MoveOffers:
         # `is_down` is false if none of the ended tasks is expected to run.
         if is_host_in_maintenance or not is_down(ledger, pod):
             return True
-        other_operation = obstacle(ledger, Activity.MOVE, pod.name, WAIT, but=OF_PEERS)
-        fails_repeatedly = any(task.failures > 1 for task in pod.tasks)
+        other_operation = why_blocked(
+            ledger, Activity.MOVE, pod.name, WAIT, ignored=CHECKED_BY_GATE
+        )
+        fails_repeatedly = any(task.failure_count > 1 for task in pod.tasks)
         if fails_repeatedly and not other_operation:
             return True
         return now - max(task.since for task in pod.tasks) >= DOWN_SECONDS

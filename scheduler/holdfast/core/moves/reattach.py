@@ -26,7 +26,7 @@ from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move, MovePhase, MoveWait
 from holdfast.core.records.pods import Pod
-from holdfast.core.replicated.supply import why_unusable
+from holdfast.core.replicated.supply import why_volumes_unusable
 
 FRESH_OFFER_SECONDS = 15.0
 """The instance is stopped only if the target's agent has made an offer within this time."""
@@ -100,7 +100,9 @@ class Reattach:
                 return MoveWait(f"it waits for an offer of {move.target_host}")
             text = f"agent {move.target_host} does not offer what was reserved there"
             return MoveFailure(text, blames_target=True, is_permanent=True)
-        why = why_not_copyable(self._ledger, pod) or why_unusable(self._ledger.replicas, pod)
+        why = why_not_copyable(self._ledger, pod) or why_volumes_unusable(
+            self._ledger.replicas, pod
+        )
         if why:
             return MoveWait(why, blocked=True)
         if not pod.has_live_tasks:

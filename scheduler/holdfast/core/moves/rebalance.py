@@ -22,15 +22,15 @@ from holdfast.core.moves.obstacles import (
     why_source_unreadable,
 )
 from holdfast.core.moves.target import target_spec
+from holdfast.core.placement.constraint_fit import ConstraintFit
 from holdfast.core.placement.constraints import Refusal, first_refusal
-from holdfast.core.placement.evaluate import other_region, place
-from holdfast.core.placement.owner import Owner
-from holdfast.core.placement.pool import AgentPool, Free
-from holdfast.core.placement.spread import Spread
-from holdfast.core.records.index import Peers, Place
-from holdfast.core.records.moves import ENDED
+from holdfast.core.placement.evaluate import place_new_instance, region_refusal
+from holdfast.core.placement.owner import ReservationOwner
+from holdfast.core.placement.pool import AgentPool, FreeResources
+from holdfast.core.records.index import AgentLocation, PeerLocations
+from holdfast.core.records.moves import ENDED_MOVE_PHASES
 from holdfast.core.records.pods import Pod
-from holdfast.core.replicated.near_copy import remoteness, too_far
+from holdfast.core.replicated.near_copy import distance_to_copies, near_replica_refusal
 from holdfast.core.view import View
 from holdfast.mesos.messages import Offer
 from holdfast.service.instance_names import type_of
@@ -46,13 +46,13 @@ INSTANCES_PER_EXTRA_TRY = 10
 MAX_NAMED = 5
 """The limit of agents and reasons in the explanation of a rule that cannot be satisfied."""
 
-FreeByAgent = Mapping[tuple[str, str], Free]
+FreeByAgent = Mapping[tuple[str, str], FreeResources]
 """The resources that proposed moves leave free on their targets, by agent id and pre-reserved
 role. Agents that no move goes to are absent."""
 
 
 @dataclass(frozen=True, slots=True)
-class Proposed:
+class ProposedMove:
     """One proposed move."""
 
     pod: str
@@ -61,12 +61,12 @@ class Proposed:
     """The hostname that the instance leaves."""
     target: str
     """The hostname that the instance goes to."""
-    mends: tuple[str, ...]
+    improved_rules: tuple[str, ...]
     """The rules whose distance the move lowers. Empty if it only makes way for a later move."""
 
 
 @dataclass(frozen=True, slots=True)
-class Unmended:
+class ViolatedRule:
     """A placement rule that is still violated after all proposed moves."""
 
     pod_type: str
@@ -77,30 +77,30 @@ class Unmended:
 
 
 @dataclass(frozen=True, slots=True)
-class Proposal:
+class RebalanceProposal:
     """The result of the search."""
 
-    moves: tuple[Proposed, ...]
+    moves: tuple[ProposedMove, ...]
     """The moves. They must be started in this order."""
-    unmended: tuple[Unmended, ...]
+    violated_rules: tuple[ViolatedRule, ...]
     """The rules that remain violated."""
 
 
-def propose(
+def propose_moves(
     view: View, agents: Sequence[Offer], reserved: Container[str] = (), only: Sequence[PodSpec] = ()
-) -> Proposal:
+) -> RebalanceProposal:
     """Return the moves for all pod types, or for the types in `only` if that is not empty.
 
     `agents` describes each active agent, with its free resources, in the form of an offer.
     `reserved` has the resource ids of the reservations that hold CPUs on those agents.
     """
     if view.uninstalling is not None:
-        return Proposal((), ())
+        return RebalanceProposal((), ())
     closed_hosts = _hosts_in_maintenance(view)
     pools = [AgentPool([agent]) for agent in agents if agent.hostname not in closed_hosts]
     _count_retired_as_free(view, pools, reserved)
-    moves: list[Proposed] = []
-    unmended: list[Unmended] = []
+    moves: list[ProposedMove] = []
+    unmended: list[ViolatedRule] = []
     free_by_agent: FreeByAgent = {}
     for spec in only or view.service.pods:
         search = _LayoutSearch(view, spec, pools, free_by_agent)
@@ -108,14 +108,14 @@ def propose(
         moves += best.moves
         unmended += search.violated_rules(best)
         free_by_agent = best.free_by_agent
-    return Proposal(tuple(moves), tuple(unmended))
+    return RebalanceProposal(tuple(moves), tuple(unmended))
 
 
 def _hosts_in_maintenance(view: View) -> set[str]:
     """Return the hosts that an operator has closed, or for which Mesos announces maintenance."""
-    hosts = {*view.upkeep.cordons, *view.evacuations}
-    for answer in view.upkeep.answers.values():
-        if not answer.window.over(view.at):
+    hosts = {*view.maintenance.cordons, *view.evacuations}
+    for answer in view.maintenance.inverse_offer_answers.values():
+        if not answer.window.is_over(view.taken_at):
             hosts.add(answer.hostname)
     return hosts
 
@@ -134,21 +134,21 @@ def _count_retired_as_free(
         reservation = retired.reservation
         pool = pool_by_host.get(reservation.hostname)
         if reservation.resource_id in reserved and pool:
-            free = pool.free(reservation.pre_reserved_role)
-            free.give_back(reservation.certain)
-            pool.leave(free)
+            free = pool.copy_of_free(reservation.pre_reserved_role)
+            free.add_as_unreserved(reservation.surely_existing)
+            pool.set_free(free)
 
 
 @dataclass(frozen=True, slots=True)
 class _Layout:
     """The locations of a pod type's instances after some moves."""
 
-    locations: Mapping[str, Place]
+    locations: Mapping[str, AgentLocation]
     """The agent of each instance, by instance name."""
     free_by_agent: FreeByAgent
     distances: tuple[int, ...]
     """The distance of each rule, in the order of the search's rules."""
-    moves: tuple[Proposed, ...] = ()
+    moves: tuple[ProposedMove, ...] = ()
     """The moves that lead from the present layout to this layout."""
 
     @property
@@ -177,19 +177,28 @@ class _LayoutSearch:
         guardrails = view.guardrails
         self._region = guardrails.home(view.service.region or view.home_region)
         """The region in which instances are placed by default."""
-        self._owner = Owner(
-            view.service, view.framework_id or "", view.settings.executor, guardrails=guardrails
+        self._owner = ReservationOwner(
+            view.service,
+            view.framework_id or "",
+            view.launch_settings.executor,
+            guardrails=guardrails,
         )
         """The service's roles and labels, which the placement code needs."""
-        self._initial_free = {pool.agent_id: pool.free(spec.pre_reserved_role) for pool in pools}
+        self._initial_free = {
+            pool.agent_id: pool.copy_of_free(spec.pre_reserved_role) for pool in pools
+        }
         """The free resources before any move, by agent id."""
         self._pools = [pool for pool in pools if self._is_location_allowed(pool)]
         """The agents to which instances might move."""
-        self._remoteness = {p.hostname: remoteness(view.replicas, spec, p) for p in self._pools}
+        self._remoteness = {
+            p.hostname: distance_to_copies(view.replicas, spec, p) for p in self._pools
+        }
         """How far each agent is from the storage of replicated volumes, by hostname."""
-        usable = [pool for pool in self._pools if not first_refusal(spec.placement, pool, Peers())]
+        usable = [
+            pool for pool in self._pools if not first_refusal(spec.placement, pool, PeerLocations())
+        ]
         rules = (*spec.placement, *_region_rules(guardrails))
-        self._fits = [Spread(rule, usable) for rule in rules]
+        self._fits = [ConstraintFit(rule, usable) for rule in rules]
         """Each rule, with the means to compute its distance."""
         pods = (view.pods.get(f"{spec.type}-{index}") for index in range(spec.count))
         locations = {pod.name: pod.reservation for pod in pods if pod and pod.reservation}
@@ -208,14 +217,14 @@ class _LayoutSearch:
     def _is_location_allowed(self, pool: AgentPool) -> bool:
         """Return whether the agent is in an allowed region, and near enough to the storage."""
         policy_breach = self._view.guardrails.region(pool.region)
-        if policy_breach or other_region(self._spec, pool, self._region):
+        if policy_breach or region_refusal(self._spec, pool, self._region):
             return False
-        return not too_far(self._view.replicas, self._spec, pool)
+        return not near_replica_refusal(self._view.replicas, self._spec, pool)
 
     def _why_no_search(self, placed_count: int) -> str | None:
         """Return why the present layout is about to change, so that a proposal would be wrong."""
         for name, move in self._view.moves.items():
-            if type_of(name) == self._spec.type and move.phase not in ENDED:
+            if type_of(name) == self._spec.type and move.phase not in ENDED_MOVE_PHASES:
                 return f"{name} is moving, so ask again when that is over"
         if placed_count < self._spec.count:
             return "not all instances have an agent yet, so ask again when they have"
@@ -223,15 +232,15 @@ class _LayoutSearch:
 
     def _why_immovable(self, pod: Pod) -> str | None:
         assert pod.reservation is not None
-        if pod.reservation.agent_id in self._view.away:
+        if pod.reservation.agent_id in self._view.unreachable_agents:
             return describe_unreachable_source(pod)
         return (
             why_source_unreadable(pod)
             or why_not_copyable(self._view, pod)
-            or why_source_disk_full(self._view.used, pod)
+            or why_source_disk_full(self._view.volume_use, pod)
         )
 
-    def _distances(self, locations: Mapping[str, Place]) -> tuple[int, ...]:
+    def _distances(self, locations: Mapping[str, AgentLocation]) -> tuple[int, ...]:
         return tuple(fit.distance(locations.values()) for fit in self._fits)
 
     def best_layout(self) -> _Layout:
@@ -278,7 +287,7 @@ class _LayoutSearch:
         """Yield the layouts that one more move can reach, one for each candidate."""
         for name, pools in self._candidates(layout, self._movable_names(layout)):
             self._tries += 1 + len(layout.locations) // INSTANCES_PER_EXTRA_TRY
-            peers = Peers(layout.locations).without(name)
+            peers = PeerLocations(layout.locations).without(name)
             if first_refusal(self._spec.placement, pools[0], peers):
                 continue  # the rules treat all of these agents alike
             for pool in pools:
@@ -300,10 +309,12 @@ class _LayoutSearch:
         rule for zones. That keeps the search small. Of the instances in `names` on equivalent
         agents, only the cheapest is tried. Cheap instances and preferred agents come first.
         """
-        counts = [fit.counts(layout.locations.values()) for fit in self._fits]
+        counts = [fit.count_instances(layout.locations.values()) for fit in self._fits]
 
-        def group_of(agent: Place) -> tuple[object, ...]:
-            return tuple(fit.kind(agent, n) for fit, n in zip(self._fits, counts, strict=True))
+        def group_of(agent: AgentLocation) -> tuple[object, ...]:
+            return tuple(
+                fit.equivalence_key(agent, n) for fit, n in zip(self._fits, counts, strict=True)
+            )
 
         # Prefer agents near the storage, and then agents with few instances.
         used_hosts = [agent.hostname for agent in layout.locations.values()]
@@ -332,43 +343,45 @@ class _LayoutSearch:
         """
         pod = self._view.pods[name]
         assert pod.reservation is not None
-        is_leader = any(role.leader == name for role in self._view.roles.values())
+        is_leader = any(role.leader == name for role in self._view.endpoint_roles.values())
         return sum(volume.size_mb for volume in pod.reservation.volumes), is_leader, -pod.index
 
     def _try_move(
-        self, layout: _Layout, name: str, pool: AgentPool, peers: Peers
+        self, layout: _Layout, name: str, pool: AgentPool, peers: PeerLocations
     ) -> _Layout | Refusal:
         """Return the layout after moving the instance to the agent, or why the core would refuse.
 
         `peers` has the locations of the other instances.
         """
-        spec = target_spec(self._view, self._view.used, self._view.pods[name])
+        spec = target_spec(self._view, self._view.volume_use, self._view.pods[name])
         free_key = pool.agent_id, self._spec.pre_reserved_role
         # All layouts share the pool, so first give it the free resources of this layout.
-        pool.leave(layout.free_by_agent.get(free_key, self._initial_free[pool.agent_id]).copy())
+        pool.set_free(layout.free_by_agent.get(free_key, self._initial_free[pool.agent_id]).copy())
         make_empty_id = str  # the reservation is never made
-        placement = place(self._owner, spec, name, pool, peers, self._region, make_empty_id)
+        placement = place_new_instance(
+            self._owner, spec, name, pool, peers, self._region, make_empty_id
+        )
         if isinstance(placement, Refusal):
             return placement
-        free_after = pool.free(spec.pre_reserved_role)
+        free_after = pool.copy_of_free(spec.pre_reserved_role)
         # The task that receives the copy needs a port and memory, but only during the move.
         for_receiver = None
         if not spec.data_outlives_agent:
             for_receiver = borrow_resources(
                 pool, placement.reservation, self._owner.executor, needs_port=True
             )
-        pool.leave(self._initial_free[pool.agent_id])
+        pool.set_free(self._initial_free[pool.agent_id])
         if isinstance(for_receiver, Refusal):
             return for_receiver
         locations = {**layout.locations, name: pool}
         distances = self._distances(locations)
         changes = zip(self._fits, layout.distances, distances, strict=True)
         improved_rules = tuple(str(fit.rule) for fit, before, after in changes if after < before)
-        move = Proposed(name, layout.locations[name].hostname, pool.hostname, improved_rules)
+        move = ProposedMove(name, layout.locations[name].hostname, pool.hostname, improved_rules)
         free_by_agent = {**layout.free_by_agent, free_key: free_after}
         return _Layout(locations, free_by_agent, distances, (*layout.moves, move))
 
-    def violated_rules(self, layout: _Layout) -> Iterator[Unmended]:
+    def violated_rules(self, layout: _Layout) -> Iterator[ViolatedRule]:
         """Yield the rules that do not hold in the layout. SPREAD is only a preference."""
         for rule_index, fit in enumerate(self._fits):
             if not layout.distances[rule_index] or fit.rule.operator is Operator.SPREAD:
@@ -378,8 +391,8 @@ class _LayoutSearch:
             else:
                 reasons = self._obstacles_to_improving(layout, rule_index)
             why = "; ".join(reasons[:MAX_NAMED]) or "no agent that is open would make it better"
-            distribution = fit.state(layout.locations.values())
-            yield Unmended(self._spec.type, str(fit.rule), f"{distribution}: {why}")
+            distribution = fit.describe_counts(layout.locations.values())
+            yield ViolatedRule(self._spec.type, str(fit.rule), f"{distribution}: {why}")
 
     def _obstacles_to_improving(self, layout: _Layout, rule_index: int) -> list[str]:
         """Return why the moves that would lower the distance of one rule are not proposed."""
@@ -394,7 +407,7 @@ class _LayoutSearch:
                     reasons[name] = f"{name} cannot move: {self._immovable[name]}"
                     continue
                 for pool in pools[:MAX_NAMED]:
-                    peers = Peers(layout.locations).without(name)
+                    peers = PeerLocations(layout.locations).without(name)
                     result = self._try_move(layout, name, pool, peers)
                     why = result if isinstance(result, Refusal) else "another rule would suffer"
                     host = pool.hostname

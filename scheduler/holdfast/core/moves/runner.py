@@ -24,18 +24,18 @@ from collections.abc import Callable, Container, Mapping
 from dataclasses import replace
 
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.instances.activity import cancelled_by
-from holdfast.core.instances.activity_table import NEW_DATA, Activity
+from holdfast.core.instances.activity import why_cancelled
+from holdfast.core.instances.activity_table import NEW_DATA_ACTIVITIES, Activity
 from holdfast.core.instances.availability import is_down
-from holdfast.core.instances.encryption import is_left_plain
-from holdfast.core.instances.replace import kept_up_to_then, what_is_kept
+from holdfast.core.instances.encryption import has_unwanted_plain_volume
+from holdfast.core.instances.replace import describe_kept_volumes, describe_volumes_left_by_move
 from holdfast.core.moves import conversion
 from holdfast.core.moves import switch as switching
 from holdfast.core.moves.cleanup import MoveCleanup
 from holdfast.core.moves.failures import MoveFailureHandler, describe_relocation
 from holdfast.core.moves.obstacles import (
     describe_unreachable_source,
-    why_key_missing,
+    why_key_unavailable,
     why_not_copyable,
     why_source_disk_full,
     why_source_unreadable,
@@ -48,14 +48,14 @@ from holdfast.core.moves.stop import stop_for_move
 from holdfast.core.moves.target import has_outgrown_target, why_target_unusable
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.outbox import Outbox
-from holdfast.core.plans.actions import Stop
+from holdfast.core.plans.actions import StopTasks
 from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.records.causes import MOVING
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.move_doubt import why_held
-from holdfast.core.records.moves import BEFORE_SWITCH, Move, MovePhase, MoveWait
+from holdfast.core.records.move_doubt import why_move_blocks_start
+from holdfast.core.records.moves import PHASES_BEFORE_SWITCH, Move, MovePhase, MoveWait
 from holdfast.core.records.pods import Pod
-from holdfast.core.tasks.progress import Reports
+from holdfast.core.tasks.progress import ProgressReports
 from holdfast.core.tasks.tracker import TaskTracker
 from holdfast.core.volumes.in_the_way import how_to_make_room
 from holdfast.mesos.messages import TaskState
@@ -96,10 +96,10 @@ class MoveRunner:
         gate: Gate,
         stopper: TaskStopper,
         tasks: TaskTracker,
-        reports: Reports,
+        reports: ProgressReports,
         unreachable: UnreachableAgents,
         offers: MoveOffers,
-        sweep: Callable[[float], None],
+        request_all_offers: Callable[[float], None],
     ) -> None:
         self._ledger = ledger
         """The service's records in memory."""
@@ -113,7 +113,7 @@ class MoveRunner:
         """Has the latest progress report of each sender and receiver."""
         self._unreachable = unreachable
         self._offers = offers
-        self._request_all_offers = sweep
+        self._request_all_offers = request_all_offers
         """Asks for the offers of all agents, with which unused reservations are released."""
         self._too_long_since: dict[str, float] = {}
         """Since when the expected pause has exceeded `--max-pause`, by session id."""
@@ -137,7 +137,7 @@ class MoveRunner:
             tasks=tasks,
             reports=reports,
             failures=self._failures,
-            request_all_offers=sweep,
+            request_all_offers=request_all_offers,
             on_session_removed=lambda session_id: self._too_long_since.pop(session_id, None),
         )
 
@@ -149,12 +149,12 @@ class MoveRunner:
         self._offers.begin_step(subscribed_at)
         if not ledger.moves:
             return
-        moving_types = {type_of(move.pod) for move in ledger.moves.values() if move.copies}
+        moving_types = {type_of(move.pod) for move in ledger.moves.values() if move.wants_target}
         for name in sorted(ledger.moves, key=lambda name: (ledger.moves[name].ordered, name)):
             move = move_without_future_times(ledger.moves[name], now)
             if move is not ledger.moves[name]:
                 ledger.put_move(move)
-            if move.phase in BEFORE_SWITCH:
+            if move.phase in PHASES_BEFORE_SWITCH:
                 if why := self._why_obsolete(move):
                     self._failures.cancel(move, why, now)
                 elif subscribed_at is not None:
@@ -171,7 +171,7 @@ class MoveRunner:
             return "the service is being uninstalled"
         # Operations that give the instance new data, such as a restore, are skipped here: the move
         # may be waiting for one. They cancel the move only by taking its source away.
-        if why := cancelled_by(ledger, Activity.MOVE, move.pod, but=NEW_DATA):
+        if why := why_cancelled(ledger, Activity.MOVE, move.pod, ignored=NEW_DATA_ACTIVITIES):
             return why
         if pod is None or pod.reservation is None or pod.reservation.resource_id != move.source:
             return describe_relocation(pod)
@@ -182,7 +182,7 @@ class MoveRunner:
     ) -> MoveWait | None:
         """Take the next action of a move that has not switched."""
         pod = self._ledger.pods[move.pod]
-        if move.copies and switching.is_proven(move, pod):
+        if move.wants_target and switching.is_proven(move, pod):
             return self._switch_if_target_usable(move, pod, subscribed_at, now)
         why_failed = self._why_source_lost(pod) or conversion.why_images_lost(self._ledger, move)
         if why_failed:
@@ -190,7 +190,7 @@ class MoveRunner:
             return None
         if move.phase is MovePhase.WAITING:
             return self._wait_for_target(move, pod, moving_types, now)
-        if move.reattaches(pod):
+        if move.only_reattaches(pod):
             return self._advance_without_copy(move, pod, subscribed_at, now)
         return self._advance_with_copy(move, pod, subscribed_at, now)
 
@@ -205,7 +205,7 @@ class MoveRunner:
             failures.on_failure(move, MoveFailure(why, blames_target=True, is_permanent=True), now)
         elif has_outgrown_target(pod.reservation, move.target, is_conversion=bool(move.storage)):
             failures.start_over(move, "its volumes have grown, so the copy begins anew", now)
-        elif is_left_plain(self._ledger.service.pod(pod.type), move.target):
+        elif has_unwanted_plain_volume(self._ledger.service.pod(pod.type), move.target):
             why = "svc.yml now asks for encryption, so the copy begins anew"
             failures.start_over(move, why, now)
         elif move.session is None or move.session.over:
@@ -240,11 +240,11 @@ class MoveRunner:
 
     def _lost_agents(self) -> set[str]:
         """Return the ids of unreachable agents, except those that a new master still waits for."""
-        return set(self._unreachable.away) - self._unreachable.silent
+        return set(self._unreachable.unreachable_since) - self._unreachable.silent_ids
 
     def _unavailable_agents(self) -> Container[str]:
         """Return the ids of the agents that are lost, deactivated or down for maintenance."""
-        return {*self._lost_agents(), *self._gate.deactivated, *self._gate.down.serviced}
+        return {*self._lost_agents(), *self._gate.deactivated_agents, *self._gate.down.serviced}
 
     # -- WAITING --------------------------------------------------------------------------------
 
@@ -258,17 +258,19 @@ class MoveRunner:
         """
         ledger = self._ledger
         # With restored records, the target of an earlier move may have the newest data.
-        if why := why_held(ledger, move.pod):
+        if why := why_move_blocks_start(ledger, move.pod):
             return MoveWait(why, blocked=True)
         if move.target is not None or move.session is not None:
             cleanup = (
-                "target is being released" if move.reattaches(pod) else "half copy is being removed"
+                "target is being released"
+                if move.only_reattaches(pod)
+                else "half copy is being removed"
             )
             return MoveWait(f"the last {cleanup}")
         why_blocked = (
             why_not_copyable(ledger, pod)
-            or why_source_disk_full(ledger.observed.used, pod)
-            or why_key_missing(ledger, pod)
+            or why_source_disk_full(ledger.observed.volume_use, pod)
+            or why_key_unavailable(ledger, pod)
         )
         if why_blocked:
             return MoveWait(why_blocked, blocked=True)
@@ -299,7 +301,7 @@ class MoveRunner:
             text = f"no agent with the name {move.to} has made an offer"
         # Volumes that instances have left earlier may take up the space.
         advice = how_to_make_room(
-            ledger.retired.values(), ledger.intents, refusals, may_return=False
+            ledger.retired.values(), ledger.destroy_intents, refusals, may_return=False
         )
         if move.evacuates:
             return MoveWait(f"{text}: {advice}" if advice else text, refusals, blocked=True)
@@ -340,7 +342,7 @@ class MoveRunner:
         if instance_has_ended or sender.state is TaskState.FINISHED:
             # The sender keeps the old executor alive. That executor holds the volumes, so the
             # instance cannot restart until the session ends.
-            ledger.put_move(move.without_session())
+            ledger.put_move(move.with_session_over())
             return MoveWait("the instance restarts, and the copy goes on after that")
         report = self._reports.latest.get(sender.id)
         if report is None or report.progress.stage != transfer.READY:
@@ -357,7 +359,7 @@ class MoveRunner:
         why_not_now = (
             why_not_copyable(ledger, pod)
             or why_stop_must_wait(ledger, pod)
-            or why_key_missing(ledger, pod, move)
+            or why_key_unavailable(ledger, pod, move)
             or conversion.why_not_attachable(ledger, move, pod)
         )
         if why_not_now:
@@ -372,7 +374,7 @@ class MoveRunner:
         waited_seconds, refusals = self._offers.request_offer(move, now)
         why = (
             why_not_copyable(self._ledger, pod)
-            or why_source_disk_full(self._ledger.observed.used, pod)
+            or why_source_disk_full(self._ledger.observed.volume_use, pod)
             or refusals.get(move.source_host)
         )
         if waited_seconds < OFFER_SECONDS:
@@ -404,7 +406,7 @@ class MoveRunner:
         case the copy is interrupted for a restart, if the instance should run and may run there.
         """
         assert pod.reservation is not None
-        self._stopper.stop(pod, Stop(tuple(task.name for task in pod.tasks), MOVING))
+        self._stopper.stop(pod, StopTasks(tuple(task.name for task in pod.tasks), MOVING))
         if now < _pause_deadline(move, subscribed_at):
             return
         if not move.offline:
@@ -418,7 +420,7 @@ class MoveRunner:
         is_host_in_maintenance = pod.reservation.hostname in self._ledger.cordons
         if is_down(self._ledger, pod) and not is_host_in_maintenance:
             self._outbox.log(f"{move.pod} may try to start; its move goes on after that")
-            self._ledger.put_move(move.entering(MovePhase.COPYING, now).without_session())
+            self._ledger.put_move(move.with_phase(MovePhase.COPYING, now).with_session_over())
 
     def _switch_if_target_usable(
         self, move: Move, pod: Pod, subscribed_at: float, now: float
@@ -460,8 +462,10 @@ class MoveRunner:
         """Give the instance its target, and log which volumes of the source are kept."""
         source = switching.switch(self._ledger, move, self._new_id, now)
         text = f"{move.pod} has moved to {move.target_host}: the copy is proven equal"
-        old_pod = source.former
-        kept = what_is_kept(self._ledger, old_pod, source.reason) or kept_up_to_then(old_pod)
+        old_pod = source.former_record
+        kept = describe_kept_volumes(
+            self._ledger, old_pod, source.reason
+        ) or describe_volumes_left_by_move(old_pod)
         self._outbox.log(f"{text}. {kept}" if kept else text)
         self._request_all_offers(now)
 

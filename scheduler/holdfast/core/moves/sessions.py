@@ -11,9 +11,9 @@ copy. A task that fails reports a code for the cause (`fault`).
 from dataclasses import dataclass, replace
 
 from holdfast.core.records.moves import Move, TransferTask
-from holdfast.core.records.task_records import UNCERTAIN
+from holdfast.core.records.task_records import UNCERTAIN_STATES
 from holdfast.core.replicated.failover import driver_error
-from holdfast.core.tasks.tracker import TOLERANCE_SECONDS
+from holdfast.core.tasks.tracker import CLOCK_TOLERANCE_SECONDS
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.status_signs import Sign, signs_in
 from holdfast_executor.contract import transfer
@@ -59,7 +59,7 @@ def session_failure(move: Move, subscribed_at: float, now: float) -> MoveFailure
     assert move.session is not None
     receiver = move.session.receiver
     sender = move.session.sender
-    if receiver.state in UNCERTAIN or receiver.state is TaskState.GONE_BY_OPERATOR:
+    if receiver.state in UNCERTAIN_STATES or receiver.state is TaskState.GONE_BY_OPERATOR:
         text = f"agent {move.target_host} is unreachable"
         return MoveFailure(text, blames_target=True, is_permanent=True)
     failed_tasks = [t for t in move.tasks if not t.live and t.state is not TaskState.FINISHED]
@@ -128,7 +128,7 @@ def move_without_future_times(move: Move, now: float) -> Move:
     A previous scheduler whose clock was ahead may have stored such times. They would delay the
     move's timeouts.
     """
-    latest_plausible = now + TOLERANCE_SECONDS
+    latest_plausible = now + CLOCK_TOLERANCE_SECONDS
     if max(move.since, move.not_before) > latest_plausible:
         move = replace(move, since=min(move.since, now), not_before=min(move.not_before, now))
     for task in move.tasks:

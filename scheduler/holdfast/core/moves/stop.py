@@ -7,8 +7,8 @@ instance to be down. That downtime is the move's *pause*.
 from dataclasses import replace
 
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.disruption.stop_rules import Action, Rule, StopRequest
-from holdfast.core.plans.actions import Stop
+from holdfast.core.disruption.stop_rules import StopAction, StopRequest, StopRule
+from holdfast.core.plans.actions import StopTasks
 from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.records.causes import MOVING
 from holdfast.core.records.ledger import Ledger
@@ -25,11 +25,11 @@ def stop_for_move(
     """
     pod = ledger.pods[move.pod]
     live_task_names = tuple(task.name for task in pod.tasks if task.live)
-    denial = gate.denial(StopRequest(Action.MOVE, pod, live_task_names, MOVING), now)
+    denial = gate.check_stop(StopRequest(StopAction.MOVE, pod, live_task_names, MOVING), now)
     if denial:
         # Under the rule ECHO, the gate only waits until the master confirms that all status updates
         # have arrived. Every other denial may last until an operator acts.
-        return MoveWait(denial.reason.text, blocked=denial.rule is not Rule.ECHO)
-    ledger.put_move(replace(move.entering(MovePhase.STOPPED, now), stopped_at=now, offline=False))
-    stopper.stop(pod, Stop(live_task_names, MOVING))
+        return MoveWait(denial.reason.text, blocked=denial.rule is not StopRule.ECHO)
+    ledger.put_move(replace(move.with_phase(MovePhase.STOPPED, now), stopped_at=now, offline=False))
+    stopper.stop(pod, StopTasks(live_task_names, MOVING))
     return None

@@ -17,13 +17,13 @@ from dataclasses import replace
 
 from holdfast.core.instances.replace import origin_of
 from holdfast.core.records.causes import HALF_COPY, KEPT_TARGET, Cause, CauseCode
-from holdfast.core.records.contents import discard
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move, MovePhase
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.reservations import Volume
+from holdfast.core.records.retired_contents import destroy_disposable_volumes
 from holdfast.core.records.task_records import Task
-from holdfast.core.replicated.copies import keep_copies
+from holdfast.core.replicated.move_copies import keep_half_copies
 from holdfast.service.instance_names import task_id, type_and_index
 from holdfast.service.model import VolumeKind
 
@@ -56,22 +56,26 @@ def switch(ledger: Ledger, move: Move, new_id: Callable[[], str], now: float) ->
     reason = Cause(CauseCode.MOVED, f"moved to {target.hostname}", copy_ids)
     source_tasks = tuple(task for task in pod.tasks if not _is_backup_task(ledger, pod, task))
     source = Retired(new_id(), replace(pod, tasks=source_tasks, replace_at=None), reason, now)
-    switched = move.entering(MovePhase.SWITCHED, now)
+    switched = move.with_phase(MovePhase.SWITCHED, now)
     # An old status of the sender or the receiver may still arrive after their records are gone.
     ledger.give_up(task.id for task in move.tasks)
     ledger.put_move(replace(switched, target=None, session=None, message=""))
     ledger.put_pod(
         replace(
             pod,
-            reservation=replace(target.proven(), used=True, volumes=_holding_data(target.volumes)),
+            reservation=replace(
+                target.after_launch(), used=True, volumes=_holding_data(target.volumes)
+            ),
             tasks=tuple(_task_on_target(ledger, pod, task, new_id, now) for task in pod.tasks),
-            moved=origin_of(pod),
-            restart=None,
+            address_before_move=origin_of(pod),
+            pending_restart=None,
             replace_at=None,
-            replicated=move.images if move.storage else pod.replicated,
+            replicated_volume_ids=move.images if move.storage else pod.replicated_volume_ids,
         ),
         # This reason retires the replicated volumes that the instance no longer has.
-        leaves=Cause(CauseCode.MOVED, f"converted by its move to {target.hostname}", copy_ids),
+        retire_reason=Cause(
+            CauseCode.MOVED, f"converted by its move to {target.hostname}", copy_ids
+        ),
     )
     _put_images_into_use(ledger, move)
     ledger.put_retired(source)
@@ -107,14 +111,14 @@ def _record_final_use(ledger: Ledger, source: Retired, copied_bytes: int | None)
     volumes = source.reservation.volumes
     observed = ledger.observed
     for volume in volumes:
-        use = observed.used.get(volume.id)
+        use = observed.volume_use.get(volume.id)
         if use is None:
             continue
         if copied_bytes is not None and len(volumes) == 1:
             final_use = use._replace(used=copied_bytes / _BYTES_PER_MB)
-            observed.used = observed.used.set(volume.id, final_use)
+            observed.volume_use = observed.volume_use.set(volume.id, final_use)
         else:
-            observed.used = observed.used.delete(volume.id)
+            observed.volume_use = observed.volume_use.delete(volume.id)
 
 
 def _is_backup_task(ledger: Ledger, pod: Pod, task: Task) -> bool:
@@ -135,7 +139,15 @@ def _task_on_target(
     """
     latest_change = max(other.since for other in pod.tasks)
     since = now - (latest_change - task.since)
-    kept = replace(task, since=since, failures=0, not_before=0.0, mount=None, fenced=(), ip=None)
+    kept = replace(
+        task,
+        since=since,
+        failure_count=0,
+        backoff_ends_at=0.0,
+        mount_state=None,
+        fenced=(),
+        ip=None,
+    )
     if _is_backup_task(ledger, pod, task):
         return kept
     return replace(kept, id=task_id(ledger.service.name, pod.name, task.name, new_id()))
@@ -149,7 +161,7 @@ def is_target_only_a_copy(ledger: Ledger, move: Move) -> bool:
     move. Only a receiver that has accepted data (`move.sent`) has found that disk empty.
     """
     assert move.target is not None
-    if move.pod in ledger.observed.doubted:
+    if move.pod in ledger.observed.doubted_moves:
         return False
     has_mount_disk = any(volume.kind is VolumeKind.MOUNT for volume in move.target.volumes)
     return move.sent or not has_mount_disk
@@ -165,7 +177,7 @@ def give_up_target(ledger: Ledger, move: Move, new_id: Callable[[], str], now: f
     pod_type, index = type_and_index(move.pod)
     ledger.put_move(replace(move, target=None, disposable=False, sent=False))
     pod = ledger.pods.get(move.pod)
-    may_use_replicated = pod is None or pod.replicated or move.storage
+    may_use_replicated = pod is None or pod.replicated_volume_ids or move.storage
     if not target.volumes and may_use_replicated and move.disposable:
         unused = Cause(CauseCode.NEVER_STARTED, "the target of a move that did not finish")
         ledger.put_retired(Retired(new_id(), Pod(pod_type, index, target), unused, now))
@@ -174,8 +186,10 @@ def give_up_target(ledger: Ledger, move: Move, new_id: Callable[[], str], now: f
     reason = HALF_COPY if is_disposable else KEPT_TARGET
     retired = Retired(new_id(), Pod(pod_type, index, target), reason, now)
     ledger.put_retired(retired)
-    discard(ledger, retired, now)  # destroys volumes only if the reason allows that
-    kept_images = [] if move.disposable or target.volumes else keep_copies(ledger, move.pod)
+    destroy_disposable_volumes(
+        ledger, retired, now
+    )  # destroys volumes only if the reason allows that
+    kept_images = [] if move.disposable or target.volumes else keep_half_copies(ledger, move.pod)
     if is_disposable and not kept_images:
         return f"removing the half copy of {move.pod} on {target.hostname}"
     if target.volumes:

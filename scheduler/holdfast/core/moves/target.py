@@ -12,17 +12,17 @@ import math
 from collections.abc import Container, Mapping
 from dataclasses import replace
 
-from holdfast.core.disruption.cordon import closed
+from holdfast.core.disruption.cordon import maintenance_refusal
 from holdfast.core.placement.constraints import Refusal, first_refusal
-from holdfast.core.placement.evaluate import amounts
-from holdfast.core.placement.guardrails import forbidden_place, forbidden_reservation
-from holdfast.core.placement.owner import USUAL_SHARE
-from holdfast.core.records.index import Place
-from holdfast.core.records.kept_kind import with_kept_kind
+from holdfast.core.placement.evaluate import required_amounts
+from holdfast.core.placement.guardrails import guardrail_refusal, reservation_breach
+from holdfast.core.placement.owner import DEFAULT_EXECUTOR_SHARE
+from holdfast.core.records.index import AgentLocation
+from holdfast.core.records.kept_volume_kind import with_present_volume_kind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.reservations import Reservation, Volume
-from holdfast.core.records.sizes import as_ordered
+from holdfast.core.records.sizes import with_requested_sizes
 from holdfast.core.records.stored_service import StoredService
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import Operator, PodSpec, VolumeKind, VolumeSpec
@@ -42,12 +42,18 @@ def target_spec(
     """
     assert pod.reservation is not None
     # The current definition, but with the kind of volumes (local or replicated) that the pod has.
-    wanted = with_kept_kind(records.service.pod(pod.type), pod, records.replicas)
+    wanted = with_present_volume_kind(records.service.pod(pod.type), pod, records.replicas)
     launched = records.configs[pod.launched_with].pod(pod.type) if pod.tasks else wanted
     # If the current definition has less of any resource, reserve as for the last launch.
-    amount_pairs = zip(amounts(wanted, USUAL_SHARE), amounts(launched, USUAL_SHARE), strict=True)
+    amount_pairs = zip(
+        required_amounts(wanted, DEFAULT_EXECUTOR_SHARE),
+        required_amounts(launched, DEFAULT_EXECUTOR_SHARE),
+        strict=True,
+    )
     spec = wanted if all(new >= old for new, old in amount_pairs) else launched
-    resized = as_ordered(wanted, records.sizes, pod.name)  # with sizes that operators have set
+    resized = with_requested_sizes(
+        wanted, records.sizes, pod.name
+    )  # with sizes that operators have set
     wanted_by_path = {volume.path: volume for volume in resized.volumes}
     target_volumes = tuple(
         _target_volume(volume, wanted_by_path.get(volume.path), volume_use.get(volume.id))
@@ -93,13 +99,13 @@ def why_target_unusable(
     host = target.hostname
     if target.agent_id in unavailable_agent_ids:
         return f"agent {host} is unreachable, deactivated or being serviced"
-    if closed(ledger, host) is not None:
+    if maintenance_refusal(ledger, host) is not None:
         return f"{host} is in maintenance"
     spec = ledger.service.pod(pod.type)
     peers = ledger.index.peers_of(pod.name, pod.type)
     guardrails = ledger.guardrails
-    breach = forbidden_place(guardrails, spec, target, peers)
-    breach_of_policy = breach or forbidden_reservation(guardrails, target)
+    breach = guardrail_refusal(guardrails, spec, target, peers)
+    breach_of_policy = breach or reservation_breach(guardrails, target)
     if breach_of_policy:
         return f"the policy no longer allows {host}: {breach_of_policy}"
     # GROUP_BY compares the counts of instances. Targets count as instances during a move, which
@@ -126,24 +132,24 @@ def has_outgrown_target(source: Reservation, target: Reservation, is_conversion:
     return False
 
 
-def policy_refusal(ledger: Ledger, name: str, agent: Place) -> Refusal | None:
+def policy_refusal(ledger: Ledger, name: str, agent: AgentLocation) -> Refusal | None:
     """Return why the policy forbids the agent for the named instance, or None if it allows it.
 
     The answer assumes that the other instances stay on their agents.
     """
     pod_type = type_of(name)
     peers = ledger.index.peers_of(name, pod_type)
-    return forbidden_place(ledger.guardrails, ledger.service.pod(pod_type), agent, peers)
+    return guardrail_refusal(ledger.guardrails, ledger.service.pod(pod_type), agent, peers)
 
 
-def barred_moves(ledger: Ledger) -> frozenset[str]:
+def forbidden_moves(ledger: Ledger) -> frozenset[str]:
     """Return the instances whose last move names a host (`--to`) that the policy forbids."""
     names = set()
     for name, move in ledger.moves.items():
-        agent = ledger.observed.named_hosts.get(move.to)
+        agent = ledger.observed.named_move_targets.get(move.to)
         if agent is None:
             continue
-        is_in_definition = ledger.rank(name) is not None
+        is_in_definition = ledger.position_if_wanted(name) is not None
         if is_in_definition and policy_refusal(ledger, name, agent):
             names.add(name)
     return frozenset(names)

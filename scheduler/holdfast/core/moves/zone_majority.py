@@ -9,8 +9,8 @@ from collections import Counter
 from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from holdfast.core.disruption.outage import Loss, loss_with
-from holdfast.core.moves.rebalance import propose
+from holdfast.core.disruption.outage import LossKind, worst_loss
+from holdfast.core.moves.rebalance import propose_moves
 from holdfast.core.view import View
 from holdfast.mesos.messages import Offer
 from holdfast.service.model import Constraint, Operator, PodSpec
@@ -24,7 +24,7 @@ LARGEST_QUORUM = 15
 _SPREAD_OVER_ZONES = Constraint("@zone", Operator.SPREAD)
 
 
-def crowded(view: View) -> Iterator[tuple[PodSpec, dict[str, str | None]]]:
+def pod_types_at_risk(view: View) -> Iterator[tuple[PodSpec, dict[str, str | None]]]:
     """Yield each pod type that needs a majority, and would lose it with one zone.
 
     The pod type comes with the zones of its placed instances, by instance name.
@@ -32,7 +32,7 @@ def crowded(view: View) -> Iterator[tuple[PodSpec, dict[str, str | None]]]:
     for spec in view.service.pods:
         if not SMALLEST_QUORUM <= spec.count <= LARGEST_QUORUM:
             continue
-        needs_majority = loss_with(spec, 1) is Loss.MAJORITY
+        needs_majority = worst_loss(spec, 1) is LossKind.MAJORITY
         if not needs_majority:
             continue
         pods = (view.pods.get(f"{spec.type}-{index}") for index in range(spec.count))
@@ -49,7 +49,7 @@ def zone_warnings(
     `agents` describes each active agent, with its free resources, in the form of an offer.
     `reserved` has the resource ids of the reservations that hold CPUs on those agents.
     """
-    for spec, zones in crowded(view):
+    for spec, zones in pod_types_at_risk(view):
         zone_by_host = {agent.hostname: agent.zone for agent in agents}
         available_zones = set(zone_by_host.values()) - {None}
         if len(available_zones) < SMALLEST_QUORUM:
@@ -58,7 +58,7 @@ def zone_warnings(
         spread_spec = replace(spec, placement=(*spec.placement, _SPREAD_OVER_ZONES))
         add_rule = 'Add the placement rule `["@zone", "SPREAD"]`, and type'
         for tried_spec, advice in ((spec, "Type"), (spread_spec, add_rule)):
-            moves = propose(view, agents, reserved, [tried_spec]).moves
+            moves = propose_moves(view, agents, reserved, [tried_spec]).moves
             new_zones = {move.pod: zone_by_host[move.target] for move in moves}
             if _critical_zone(spec, zones | new_zones):
                 continue

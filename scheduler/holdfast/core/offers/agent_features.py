@@ -29,14 +29,14 @@ from holdfast.service.model import PodSpec, SeccompSpec
 REFUSAL_RULE = "agent"
 """The rule in all refusals of this module."""
 
-AGAIN_SECONDS = 60.0
+RETRY_SECONDS = 60.0
 """The age at which a failed or insufficient answer is requested again. An agent can restart with
 other settings and keep its id."""
 
 ANSWER_TIMEOUT_SECONDS = 60.0
 """How long the scheduler waits for an answer before it repeats the question."""
 
-MOST_AGENTS = 10_000
+MAX_AGENTS = 10_000
 """How many agents are remembered. The agent that was asked first is forgotten first."""
 
 
@@ -48,7 +48,7 @@ class AgentNeed:
     """The name of the feature in messages, such as "seccomp"."""
     advice: str
     """How an operator sets the agent up, such as "start it with --isolation=...,linux/seccomp"."""
-    met: Callable[[AgentFeatures], bool]
+    is_met_by: Callable[[AgentFeatures], bool]
     """Returns whether an agent with these settings supports the feature."""
 
 
@@ -131,7 +131,7 @@ _CSI_VOLUMES = _isolator_need(
     "volume/csi",
     more_advice=" --csi_plugin_config_dir=...",
 )
-REPLICATED_VOLUMES = _isolator_need(
+REPLICATED_VOLUMES_NEED = _isolator_need(
     "replicated volumes",
     "filesystem/linux",
     "docker/volume",
@@ -154,7 +154,7 @@ _CPU_LIMITS = _limit_need("cpus", "cgroups/cpu")
 _MEMORY_LIMITS = _limit_need("memory", "cgroups/mem")
 
 
-def needs(pod: PodSpec) -> tuple[AgentNeed, ...]:
+def agent_needs(pod: PodSpec) -> tuple[AgentNeed, ...]:
     """Return the features for which an agent must be set up in order to run the pod."""
     return tuple(_iterate_needs(pod))
 
@@ -173,7 +173,7 @@ def _iterate_needs(pod: PodSpec) -> Iterator[AgentNeed]:
     if any(volume.csi for volume in pod.external_volumes):
         yield _CSI_VOLUMES
     if pod.replicated_volumes:
-        yield REPLICATED_VOLUMES
+        yield REPLICATED_VOLUMES_NEED
     if pod.seccomp != SeccompSpec():
         yield _SECCOMP
     if pod.ipc != (None, None) or any(task.has_own_ipc for task in pod.tasks):
@@ -185,7 +185,7 @@ def _iterate_needs(pod: PodSpec) -> Iterator[AgentNeed]:
         yield _MEMORY_LIMITS
 
 
-def cannot(
+def unsupported_refusal(
     pod_needs: tuple[AgentNeed, ...],
     agent: AgentFeatures,
     keys: Iterable[VersionedKey] = (),
@@ -198,9 +198,9 @@ def cannot(
     unsupported = []
     for key in keys:
         if old_versions := key.feature.too_old(master, agent.version):
-            unsupported.append(f"{key.name} (it {key.needs(old_versions)})")
+            unsupported.append(f"{key.name} (it {key.describe_requirement(old_versions)})")
     for need in pod_needs:
-        if not need.met(agent):
+        if not need.is_met_by(agent):
             unsupported.append(f"{need.feature_name} ({need.advice})")
     if not unsupported:
         return None
@@ -230,15 +230,15 @@ class _Inspection:
     """Why the question failed. Empty while the question is open, and after an answer."""
 
 
-class Inspections:
+class AgentInspections:
     """The questions to agents about their features, and the answers. They are only in memory."""
 
-    def __init__(self, ledger: Ledger, out: Outbox) -> None:
+    def __init__(self, ledger: Ledger, outbox: Outbox) -> None:
         self._ledger = ledger
         """The records of the service."""
-        self._outbox = out
+        self._outbox = outbox
         """Collects the questions, which are sent later."""
-        self.answers = 0
+        self.answer_count = 0
         """How many answers and failures have arrived. Each one is a reason to revive offers."""
         self.versions: Map[str, Version] = Map()
         """The version of Mesos that each agent reported last, by agent id."""
@@ -253,7 +253,7 @@ class Inspections:
         self._cached_keys: tuple[VersionedKey, ...] = ()
         """The versioned keys of `_cached_spec`."""
 
-    def refusal(
+    def check_agent(
         self, spec: PodSpec, pool: AgentPool, now: float, pod: Pod | None = None
     ) -> Refusal | None:
         """Return why the pod cannot run on the agent that makes the offers `pool`, or None.
@@ -263,7 +263,7 @@ class Inspections:
         an old Mesos ignores may continue to run so.
         """
         if self._cached_spec is not spec:
-            self._cached_needs = needs(spec)
+            self._cached_needs = agent_needs(spec)
             self._cached_keys = versioned_keys(spec)
             self._cached_spec = spec
         if not self._cached_needs and not self._cached_keys:
@@ -283,8 +283,10 @@ class Inspections:
             for key in too_new
             if not may_run_without(key, records, self._ledger.configs, pool, master, agent)
         ]
-        refusal = cannot(self._cached_needs, inspection.features, required_keys, master)
-        if refusal and now - inspection.at > AGAIN_SECONDS:
+        refusal = unsupported_refusal(
+            self._cached_needs, inspection.features, required_keys, master
+        )
+        if refusal and now - inspection.at > RETRY_SECONDS:
             self._ask(pool, now)
         return refusal
 
@@ -301,7 +303,7 @@ class Inspections:
             return False
         tasks = pod.tasks if pod is not None else ()
         has_ended_since = any(task.dead and inspection.at < task.since <= now for task in tasks)
-        return has_ended_since or now - inspection.at > AGAIN_SECONDS
+        return has_ended_since or now - inspection.at > RETRY_SECONDS
 
     def _refusal_without_answer(
         self, inspection: _Inspection, pool: AgentPool, now: float
@@ -312,7 +314,7 @@ class Inspections:
             if age > ANSWER_TIMEOUT_SECONDS:
                 self._ask(pool, now)
             return _ANSWER_PENDING
-        if age > AGAIN_SECONDS:
+        if age > RETRY_SECONDS:
             self._ask(pool, now)
         return _no_answer_refusal("it is not known what", f"supports: {inspection.failure}")
 
@@ -320,8 +322,8 @@ class Inspections:
         """Return the instance's record, and its earlier records that are kept with old volumes."""
         if pod is None:
             return []
-        retired_ids = self._ledger.index.left_by(pod.name)
-        return [pod, *(self._ledger.retired[id_].former for id_ in retired_ids)]
+        retired_ids = self._ledger.index.retired_of(pod.name)
+        return [pod, *(self._ledger.retired[id_].former_record for id_ in retired_ids)]
 
     def may_make_exception_for(self, name: str) -> bool:
         """Return whether an agent might accept the instance `name` while it refuses new instances.
@@ -330,7 +332,7 @@ class Inspections:
         """
         if not self._versioned_features:
             return False
-        has_old_volumes = bool(self._ledger.index.left_by(name))
+        has_old_volumes = bool(self._ledger.index.retired_of(name))
         return has_old_volumes or self._is_master_too_old()
 
     def _is_master_too_old(self) -> bool:
@@ -349,16 +351,16 @@ class Inspections:
         if not agents_may_ignore and not self._is_master_too_old():
             return
         for pool in pools:
-            if not self._ledger.index.on_agent(pool.agent_id):
+            if not self._ledger.index.instances_on_agent(pool.agent_id):
                 continue
             inspection = self._by_agent.get(pool.agent_id)
-            if inspection is not None and now - inspection.at <= AGAIN_SECONDS:
+            if inspection is not None and now - inspection.at <= RETRY_SECONDS:
                 continue
             version = self.versions.get(pool.agent_id, ())
             if not version or any(feature.is_newer_than(version) for feature in features):
                 self._ask(pool, now)
 
-    def features(self, agent_id: str) -> AgentFeatures | None:
+    def features_of(self, agent_id: str) -> AgentFeatures | None:
         """Return the agent's answer to the latest question, or None if there is no answer."""
         inspection = self._by_agent.get(agent_id)
         return inspection.features if inspection else None
@@ -370,11 +372,11 @@ class Inspections:
             return None
         return inspection.at
 
-    def answered(self, event: AgentInspected, now: float) -> None:
+    def on_agent_inspected(self, event: AgentInspected, now: float) -> None:
         """Record the result of a question. Ignore it if the agent was forgotten meanwhile."""
         if event.agent_id not in self._by_agent:
             return
-        self.answers += 1
+        self.answer_count += 1
         self._by_agent[event.agent_id] = _Inspection(now, event.features, event.reason)
         if event.features is not None:
             self.versions = self.versions.set(event.agent_id, event.features.version)
@@ -387,7 +389,7 @@ class Inspections:
 
     def _ask(self, pool: AgentPool, now: float) -> None:
         """Send the question to the agent, and discard its previous answer."""
-        while len(self._by_agent) >= MOST_AGENTS:
+        while len(self._by_agent) >= MAX_AGENTS:
             oldest_id = next(iter(self._by_agent))
             self.forget(oldest_id)
         self._by_agent[pool.agent_id] = _Inspection(now)

@@ -30,13 +30,13 @@ WAITING_REFUSE_SECONDS = 1.0
 class NeededAgents:
     """The agents whose offers the service needs again."""
 
-    all_soon: bool = False
+    needs_all_soon: bool = False
     """Whether the evaluation ended before all instances were placed. Any agent may suit them."""
     awaited_ids: set[str] = field(default_factory=set)
     """The ids of the agents whose next offer is awaited, as for a start on a reservation there."""
     awaited_hosts: set[str] = field(default_factory=set)
     """The hostnames to which instances want to return after a restore from a backup."""
-    searching: bool = False
+    is_searching: bool = False
     """Whether an instance without a reservation has found no agent."""
     growing_ids: set[str] = field(default_factory=set)
     """The ids of the agents on which a running instance waits for free resources to grow."""
@@ -51,9 +51,13 @@ class NeededAgents:
             if pod is not None and pod.reservation is not None:
                 self.awaited_ids.add(pod.reservation.agent_id)
                 continue
-            self.searching = True
-            if pod is not None and pod.home is not None and pod.home.preferred:
-                self.awaited_hosts.add(pod.home.hostname)
+            self.is_searching = True
+            if (
+                pod is not None
+                and pod.address_before_restore is not None
+                and pod.address_before_restore.preferred
+            ):
+                self.awaited_hosts.add(pod.address_before_restore.hostname)
 
 
 def answer_offers(
@@ -66,9 +70,9 @@ def answer_offers(
     declined: dict[float, list[str]] = {}
     for key, pool in pools.items():
         is_awaited = key.agent_id in needed.awaited_ids or pool.hostname in needed.awaited_hosts
-        if needed.all_soon or is_awaited:
+        if needed.needs_all_soon or is_awaited:
             refuse_seconds = WAITING_REFUSE_SECONDS
-        elif needed.searching or key.agent_id in needed.growing_ids:
+        elif needed.is_searching or key.agent_id in needed.growing_ids:
             refuse_seconds = SEARCHING_REFUSE_SECONDS
         else:
             refuse_seconds = IDLE_REFUSE_SECONDS

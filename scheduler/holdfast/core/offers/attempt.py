@@ -9,15 +9,15 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from holdfast.core.instances.requirement import Requirement
-from holdfast.core.offers.agent_features import Inspections
+from holdfast.core.offers.agent_features import AgentInspections
+from holdfast.core.offers.agent_search import AgentSearch
 from holdfast.core.offers.bare_volumes import BareVolumes
-from holdfast.core.offers.evaluation import Evaluation
+from holdfast.core.offers.evaluation import OfferEvaluation
 from holdfast.core.offers.headroom import Headroom
-from holdfast.core.offers.new_places import NewPlaces
 from holdfast.core.offers.offered_agents import OfferedAgents
-from holdfast.core.offers.outcomes import Outcome
+from holdfast.core.offers.outcomes import StageOutcome
 from holdfast.core.offers.resizing import Resizing
-from holdfast.core.placement.owner import Owner
+from holdfast.core.placement.owner import ReservationOwner
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
@@ -25,14 +25,14 @@ from holdfast.core.records.reservations import Reservation
 
 
 @dataclass(slots=True)
-class Matching:
+class MatchingState:
     """The state that all attempts of one step share: the records, the offers and the helpers."""
 
     ledger: Ledger
     """The records of the service."""
     new_id: Callable[[], str]
     """Returns a new unique id for a reservation, a volume or a record."""
-    inspections: Inspections
+    inspections: AgentInspections
     """Knows which features each agent supports."""
     headroom: Headroom
     """Tracks the instances that need more resources on their agent."""
@@ -40,15 +40,15 @@ class Matching:
     """Grows and shrinks volumes."""
     bare_volumes: BareVolumes
     """Detects reservations of which only the volumes still exist."""
-    agent_search: NewPlaces
+    agent_search: AgentSearch
     """Chooses the agent for a new reservation."""
-    owner: Owner
+    owner: ReservationOwner
     """The roles and labels for new reservations."""
     agents: OfferedAgents
     """The offers, without the resources that earlier attempts have taken."""
     region: str | None
     """The region in which an instance stays, unless a constraint names another region."""
-    result: Evaluation
+    result: OfferEvaluation
     """Collects the refusals and the log lines."""
     now: float
     """The time of the step, in seconds since the epoch."""
@@ -67,7 +67,7 @@ class ExistingReservation:
 
 
 @dataclass(slots=True)
-class Attempt:
+class StartAttempt:
     """One attempt to start a pod instance. Stages store results here for later stages."""
 
     wanted: Requirement
@@ -80,5 +80,5 @@ class Attempt:
     """Whether `wanted` leaves out a size from `holdfast volumes grow`, for lack of free space."""
 
 
-Stage = Callable[[Matching, Attempt], Outcome | None]
+OfferStage = Callable[[MatchingState, StartAttempt], StageOutcome | None]
 """A check or an action. It returns an outcome to end the attempt, or None to let it continue."""

@@ -8,7 +8,7 @@ volumes remain. The instance would then wait for ever.
 So if an agent offers only the volumes for BARE_SECONDS, the launch reserves the rest again.
 """
 
-from holdfast.core.placement.evaluate import has_volumes, missing_parts
+from holdfast.core.placement.evaluate import are_all_volumes_offered, missing_parts
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.reservations import Reservation
@@ -39,7 +39,9 @@ class BareVolumes:
         observed_at = min(now, offer.made_after)  # an offer that has waited shows an earlier state
         if observed_at - since < BARE_SECONDS:
             return reservation
-        return reservation.bare(frozenset(volume.id for volume in reservation.volumes))
+        return reservation.with_only_volumes_existing(
+            frozenset(volume.id for volume in reservation.volumes)
+        )
 
     def forget(self, name: str) -> None:
         """Reset the timer of the instance."""
@@ -50,5 +52,7 @@ def _is_bare(pod: Pod, reservation: Reservation, offer: AgentPool) -> bool:
     """Return whether all tasks have ended, and the offer has all volumes but lacks another part."""
     if not reservation.volumes or not all(task.dead for task in pod.tasks):
         return False
-    offered = offer.seen(reservation)
-    return bool(missing_parts(reservation, offered)) and has_volumes(reservation, offered)
+    offered = offer.offered_parts(reservation)
+    return bool(missing_parts(reservation, offered)) and are_all_volumes_offered(
+        reservation, offered
+    )

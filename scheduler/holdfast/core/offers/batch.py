@@ -32,12 +32,12 @@ class OfferBatch(_Offers):
         """All offers, by offer id."""
         self.hostnames = {offer.agent_id: offer.hostname for offer in self}
         """The hostname of each agent that makes an offer, by agent id."""
-        self.reserved: dict[str, Offer] = {}
+        self.with_reservations: dict[str, Offer] = {}
         """The offers that contain a resource that is reserved for the offer's role, by offer id."""
         for offer in self:
             for resource in offer.resources:
                 if resource.role == offer.role:
-                    self.reserved[offer.id] = offer
+                    self.with_reservations[offer.id] = offer
 
 
 class OffersByRole(_Offers):

@@ -11,26 +11,30 @@ The `ledger` holds the service's records. The list of avoided agents is only in 
 from collections.abc import Callable
 from dataclasses import replace
 
-from holdfast.core.instances.encryption import cannot_encrypt, refused_volumes
-from holdfast.core.offers.unused import give_up
+from holdfast.core.instances.encryption import cannot_encrypt, unencryptable_volumes
+from holdfast.core.offers.unused_reservations import give_up_reservation
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.pool import AgentPool
-from holdfast.core.records.contents import discard
+from holdfast.core.records.external_writers import may_write
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.writers import may_write
+from holdfast.core.records.retired_contents import destroy_disposable_volumes
 from holdfast.service.model import PodSpec
 
-AGAIN_SECONDS = 300.0
+AVOID_SECONDS = 300.0
 """How long an agent is avoided. No event shows that its disk was fixed, so it is tried again."""
 
 
-def leave_out(ledger: Ledger, agent_id: str, pod_type: str, why: str, now: float) -> None:
+def avoid_agent_for_encryption(
+    ledger: Ledger, agent_id: str, pod_type: str, why: str, now: float
+) -> None:
     """Place no new encrypted instance of the pod type on the agent for AVOID_SECONDS."""
-    ledger.observed.cannot_encrypt[agent_id, pod_type] = now + AGAIN_SECONDS, why
+    ledger.observed.cannot_encrypt[agent_id, pod_type] = now + AVOID_SECONDS, why
 
 
-def left_out(ledger: Ledger, spec: PodSpec, pool: AgentPool, now: float) -> Refusal | None:
+def encryption_refusal(
+    ledger: Ledger, spec: PodSpec, pool: AgentPool, now: float
+) -> Refusal | None:
     """Return a refusal if the pod has an encrypted volume, and the offering agent is avoided."""
     avoided_until, why = ledger.observed.cannot_encrypt.get((pool.agent_id, spec.type), (0.0, ""))
     if now >= avoided_until or not any(volume.encryption for volume in spec.volumes):
@@ -38,7 +42,7 @@ def left_out(ledger: Ledger, spec: PodSpec, pool: AgentPool, now: float) -> Refu
     return Refusal("encryption", f"{why}. The agent is tried again every few minutes")
 
 
-def must_leave(pod: Pod) -> bool:
+def must_leave_agent(pod: Pod) -> bool:
     """Return whether the instance's launch has failed and ended because a disk cannot encrypt."""
     return cannot_encrypt(pod) and all(task.dead for task in pod.tasks)
 
@@ -57,19 +61,19 @@ def leave_agent(ledger: Ledger, new_id: Callable[[], str], pod: Pod, now: float)
     reservation = pod.reservation
     assert reservation is not None
     why = _latest_failure_text(pod)
-    leave_out(ledger, reservation.agent_id, pod.type, why, now)
-    found_empty = refused_volumes(pod)
+    avoid_agent_for_encryption(ledger, reservation.agent_id, pod.type, why, now)
+    found_empty = unencryptable_volumes(pod)
     if len(found_empty) == len(reservation.volumes):
         # `used` says that an earlier launch may have written data, and would keep the volumes.
         pod = replace(pod, reservation=replace(reservation, used=False))
     cause = f"agent {reservation.hostname} cannot encrypt it: {why}"
-    retired = give_up(ledger, new_id, pod, cause, now)
-    discard(ledger, retired, now)  # marks the empty volumes for DESTROY
+    retired = give_up_reservation(ledger, new_id, pod, cause, now)
+    destroy_disposable_volumes(ledger, retired, now)  # marks the empty volumes for DESTROY
     return f"{pod.name} leaves {reservation.hostname}, where nothing of it has run: {why}"
 
 
 def _latest_failure_text(pod: Pod) -> str:
-    failures = [task.failed for task in pod.tasks if task.failed is not None]
+    failures = [task.last_failure for task in pod.tasks if task.last_failure is not None]
     if not failures:
         return "its disk cannot encrypt"
     return max(failures, key=lambda failure: failure.at).text

@@ -19,7 +19,7 @@ def contradicted_tasks(ledger: Ledger, pools: Iterable[AgentPool]) -> dict[PoolK
 
 
 def _contradicted_by(ledger: Ledger, pool: AgentPool) -> list[str]:
-    instance_by_resource_id = ledger.index.holders
+    instance_by_resource_id = ledger.index.instance_by_resource
     names = [instance_by_resource_id.get(resource_id) for resource_id in pool.reserved]
     task_ids: list[str] = []
     for name in dict.fromkeys(names):  # each instance once, in order
@@ -28,7 +28,7 @@ def _contradicted_by(ledger: Ledger, pool: AgentPool) -> list[str]:
         pod = ledger.pods[name]
         if pod.reservation is None or not pod.has_live_tasks:
             continue
-        offered_volumes = pool.seen(pod.reservation).volumes
+        offered_volumes = pool.offered_parts(pod.reservation).volumes
         if offered_volumes:
             task_ids += [task.id for task in pod.tasks if task.live]
     return task_ids

@@ -20,7 +20,7 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from holdfast.core.offers.batch import OfferBatch
-from holdfast.core.offers.releases import Releases
+from holdfast.core.offers.release_guard import ReleaseGuard
 from holdfast.core.offers.unexpected_resources import (
     LONG_ABSENCE_SECONDS,
     RECHECK_SECONDS,
@@ -29,7 +29,7 @@ from holdfast.core.offers.unexpected_resources import (
     quarantine_entry,
 )
 from holdfast.core.placement.difference import Json
-from holdfast.core.placement.owner import POD, RESOURCE_ID
+from holdfast.core.placement.owner import POD_LABEL, RESOURCE_ID
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.reservations import Reservation
@@ -81,18 +81,18 @@ class _Sightings:
     while the duplicate is offered."""
 
 
-class Duplicates:
+class DuplicateTracker:
     """The reservations of a service that other hosts than the recorded ones offer."""
 
     def __init__(self, ledger: Ledger, unexpected: UnexpectedResources) -> None:
         self._ledger = ledger
         self._quarantined: Mapping[str, Quarantined] = unexpected.quarantined
         """The current quarantine, by id. A quarantined volume can have a duplicate too."""
-        self._release_guard: Releases = unexpected.releases
+        self._release_guard: ReleaseGuard = unexpected.release_guard
         """Prevents a second UNRESERVE or DESTROY of a resource, which would crash the agent."""
         self._log_lines: list[str] = []
         """The warnings that `take_messages` has not returned yet."""
-        self.known: dict[str, Duplicate] = {}
+        self.by_id: dict[str, Duplicate] = {}
         """The duplicates, by their ids."""
         self._sightings: dict[str, _Sightings] = {}
         """The offers of each duplicate, by its id."""
@@ -101,21 +101,21 @@ class Duplicates:
         self._with_wrong_data: set[str] = set()
         """The ids of the duplicates whose volumes are known to have wrong or outdated data."""
 
-    def note_wrong_data(self, reservation: Reservation) -> None:
+    def record_wrong_data(self, reservation: Reservation) -> None:
         """Record that an instance leaves this reservation because its volumes have the wrong data.
 
         The reservation will appear as a duplicate. Operators must not be advised to return to it.
         """
         self._with_wrong_data.add(_duplicate_id(reservation.resource_id, reservation.agent_id))
 
-    def screen(self, batch: OfferBatch, now: float) -> OfferBatch:
+    def remove_from_offers(self, batch: OfferBatch, now: float) -> OfferBatch:
         """Return the offers without the resources that belong on other hosts, and record these."""
         changed: dict[str, Offer] = {}
-        for offer in batch.reserved.values():
+        for offer in batch.with_reservations.values():
             kept = []
             for resource in offer.resources:
                 is_reserved = resource.role == offer.role
-                original = self._record_of(resource) if is_reserved else None
+                original = self._original_of(resource) if is_reserved else None
                 if original is None or is_same_host(original.host, offer):
                     kept.append(resource)
                 else:
@@ -126,19 +126,23 @@ class Duplicates:
             return batch
         return OfferBatch([changed.get(offer.id, offer) for offer in batch])
 
-    def _record_of(self, resource: Resource) -> _Original | None:
+    def _original_of(self, resource: Resource) -> _Original | None:
         """Return the entry that has the resource, or None if the service does not know it."""
         ledger, index = self._ledger, self._ledger.index
         resource_id = resource.labels.get(RESOURCE_ID, "")
         volume_id = resource.persistence_id or ""
         # A volume that is being taken over from Marathon lacks our labels, so its id counts too.
-        name = index.holders.get(resource_id) or index.volumes.get(volume_id)
+        name = index.instance_by_resource.get(resource_id) or index.instance_by_volume.get(
+            volume_id
+        )
         if name:  # the current reservation of an instance
             reservation = ledger.pods[name].reservation
-        elif name := index.targets.get(resource_id):  # the target of an instance's move
+        elif name := index.move_by_target_resource.get(
+            resource_id
+        ):  # the target of an instance's move
             reservation = ledger.moves[name].target
-        elif resource_id in index.left:  # a retired reservation
-            retired = ledger.retired[index.left[resource_id]]
+        elif resource_id in index.retired_by_resource:  # a retired reservation
+            retired = ledger.retired[index.retired_by_resource[resource_id]]
             name = retired.pod
             reservation = retired.reservation
         else:
@@ -150,22 +154,24 @@ class Duplicates:
         volume = self._quarantined.get(volume_id)
         if volume is None or volume.owner is not None:  # only a foreign volume has an `owner`
             return None
-        return _Original(volume.id, volume.labels.get(POD, "an unknown instance"), Host.of(volume))
+        return _Original(
+            volume.id, volume.labels.get(POD_LABEL, "an unknown instance"), Host.of(volume)
+        )
 
     def _record_part(
         self, original: _Original, offer: Offer, resource: Resource, now: float
     ) -> None:
         """Add an offered resource to its duplicate, which is created with its first resource."""
         duplicate_id = _duplicate_id(original.key, offer.agent_id)
-        duplicate = self.known.get(duplicate_id)
+        duplicate = self.by_id.get(duplicate_id)
         if duplicate is None:
             duplicate = self._empty_duplicate(duplicate_id, original, offer, now)
             self._sightings[duplicate_id] = _Sightings(offer, resource)
             self._log_lines.append(
-                f"{duplicate.where} offers a reservation of {original.pod} that is recorded on"
-                f" {duplicate.recorded_where}. It is kept as {duplicate_id}, and is not used"
+                f"{duplicate.host_label} offers a reservation of {original.pod} that is recorded on"
+                f" {duplicate.recorded_host_label}. It is kept as {duplicate_id}, and is not used"
             )
-        self.known[duplicate_id] = _with_part(duplicate, resource, original)
+        self.by_id[duplicate_id] = _with_part(duplicate, resource, original)
         sightings = self._sightings[duplicate_id]
         sightings.last_offer = offer
         sightings.missing_since = None
@@ -194,9 +200,11 @@ class Duplicates:
         self._log_lines = []
         return lines
 
-    def advice(self) -> dict[str, str]:
+    def advice_by_instance(self) -> dict[str, str]:
         """Return, by instance, how an operator can use its volumes on the duplicate's host."""
-        return advice_on_duplicates(self.known.values(), self._ledger.pods, self._ledger.intents)
+        return advice_on_duplicates(
+            self.by_id.values(), self._ledger.pods, self._ledger.destroy_intents
+        )
 
     def last_offer(self, duplicate_id: str) -> Offer:
         """Return the latest offer that contained a part of the duplicate."""
@@ -209,7 +217,7 @@ class Duplicates:
         missing from the offers for long enough is forgotten.
         """
         result: list[Json] = []
-        for duplicate_id, duplicate in list(self.known.items()):
+        for duplicate_id, duplicate in list(self.by_id.items()):
             if (duplicate.host.agent_id, duplicate.role) != pool.key:
                 continue
             sightings = self._sightings[duplicate_id]
@@ -219,7 +227,7 @@ class Duplicates:
             sightings.hidden = {}
             if not parts:
                 self._record_absence(duplicate_id, pool, now)
-            elif duplicate_id in self._ledger.intents:
+            elif duplicate_id in self._ledger.destroy_intents:
                 result += self._destroy(duplicate, parts, log_lines, now)
         return result
 
@@ -232,7 +240,7 @@ class Duplicates:
         observed_at = min(now, pool.made_after)  # an offer that has waited shows an earlier state
         if observed_at - sightings.missing_since >= self._required_absence(duplicate_id):
             self._forget(duplicate_id)
-            if duplicate_id in self._ledger.intents:
+            if duplicate_id in self._ledger.destroy_intents:
                 self._ledger.drop_intent(duplicate_id)
 
     def _destroy(
@@ -243,7 +251,7 @@ class Duplicates:
         destroy: list[Json] = []
         unreserve: list[Json] = []
         for part in parts:
-            original = self._record_of(part)
+            original = self._original_of(part)
             reservation = original.reservation if original is not None else None
             resource_id = part.labels.get(RESOURCE_ID, "")
             if not self._release_guard.try_release(agent_id, resource_id, part, reservation, now):
@@ -257,17 +265,18 @@ class Duplicates:
             return []
         self._sightings[duplicate.id].missing_since = now
         log_lines.append(
-            f"destroying the duplicate of {duplicate.what} on {duplicate.where}, as ordered by the"
+            f"destroying the duplicate of {duplicate.description} on {duplicate.host_label}, as"
+            " ordered by the"
             " operator"
         )
         return operations.accepting(destroy=destroy, unreserve=unreserve)
 
     def _required_absence(self, duplicate_id: str) -> float:
         """Return for how many seconds the offers must lack a duplicate before it counts as gone."""
-        is_being_destroyed = duplicate_id in self._ledger.intents
+        is_being_destroyed = duplicate_id in self._ledger.destroy_intents
         return SHORT_ABSENCE_SECONDS if is_being_destroyed else LONG_ABSENCE_SECONDS
 
-    def needs(self, now: float) -> Iterator[str]:
+    def offer_needs(self, now: float) -> Iterator[str]:
         """Yield a reason to revive offers for each duplicate whose absence is due for a check."""
         for duplicate_id, sightings in self._sightings.items():
             if sightings.missing_since is None:
@@ -276,23 +285,23 @@ class Duplicates:
             if due <= now < due + RECHECK_SECONDS:
                 yield f"whether {duplicate_id} is gone since {sightings.missing_since}"
 
-    def follow_records(self, now: float) -> bool:
+    def forget_resolved(self, now: float) -> bool:
         """Forget the duplicates whose original has left the records, or is now on their own host.
 
         Return whether any was forgotten. The caller then revives offers, because those resources
         must be offered again to be used or quarantined.
         """
-        count_before = len(self.known)
+        count_before = len(self.by_id)
         # An uninstall drops all records, but must still report the duplicates at its end.
         if self._ledger.uninstalling is None:
-            for duplicate_id, duplicate in list(self.known.items()):
-                original = self._record_of(self._sightings[duplicate_id].sample)
+            for duplicate_id, duplicate in list(self.by_id.items()):
+                original = self._original_of(self._sightings[duplicate_id].sample)
                 if original is None or is_same_host(original.host, duplicate.host):
                     self._forget(duplicate_id)
                 elif original.host != duplicate.recorded:
-                    self.known[duplicate_id] = replace(duplicate, recorded=original.host)
+                    self.by_id[duplicate_id] = replace(duplicate, recorded=original.host)
         self._drop_expired_intents(now)
-        return len(self.known) < count_before
+        return len(self.by_id) < count_before
 
     def _drop_expired_intents(self, now: float) -> None:
         """Drop the destroy intents for duplicates that no agent has offered for a while.
@@ -301,8 +310,8 @@ class Duplicates:
         """
         self._unmatched_intents = {
             id_: self._unmatched_intents.get(id_, now)
-            for id_ in self._ledger.intents
-            if id_.startswith(ID_PREFIX) and id_ not in self.known
+            for id_ in self._ledger.destroy_intents
+            if id_.startswith(ID_PREFIX) and id_ not in self.by_id
         }
         for duplicate_id, since in self._unmatched_intents.items():
             if now - since >= INTENT_EXPIRY_SECONDS:
@@ -311,15 +320,21 @@ class Duplicates:
                     f"no agent offers {duplicate_id} any more, so the order to destroy it has ended"
                 )
 
-    def is_any_among(self, reserved: Mapping[str, Collection[str]]) -> bool:
+    def has_duplicate_among(self, reserved: Mapping[str, Collection[str]]) -> bool:
         """Return whether an agent other than the recorded one has a reservation of the service.
 
         `reserved` describes agents that have just joined the cluster. It has, by resource id, the
         ids of the agents that have the resource.
         """
         ledger, index = self._ledger, self._ledger.index
-        names = {index.holders[id_] for id_ in index.holders.keys() & reserved.keys()}
-        retired_ids = {index.left[id_] for id_ in index.left.keys() & reserved.keys()}
+        names = {
+            index.instance_by_resource[id_]
+            for id_ in index.instance_by_resource.keys() & reserved.keys()
+        }
+        retired_ids = {
+            index.retired_by_resource[id_]
+            for id_ in index.retired_by_resource.keys() & reserved.keys()
+        }
         reservations = [ledger.pods[name].reservation for name in names]
         reservations += [ledger.retired[id_].reservation for id_ in retired_ids]
         for reservation in reservations:
@@ -331,19 +346,19 @@ class Duplicates:
                     return True
         return False
 
-    def agent_lost(self, agent_id: str) -> None:
+    def on_agent_lost(self, agent_id: str) -> None:
         """Forget the duplicates of an agent that Mesos has removed."""
-        for duplicate_id, duplicate in list(self.known.items()):
+        for duplicate_id, duplicate in list(self.by_id.items()):
             if duplicate.host.agent_id == agent_id:
                 self._forget(duplicate_id)
 
     def clear(self) -> None:
         """Forget all duplicates. Agents may have gone while the scheduler was not subscribed."""
-        self.known.clear()
+        self.by_id.clear()
         self._sightings.clear()
 
     def _forget(self, duplicate_id: str) -> None:
-        del self.known[duplicate_id]
+        del self.by_id[duplicate_id]
         del self._sightings[duplicate_id]
 
     def as_quarantined(self) -> dict[str, Quarantined]:

@@ -22,31 +22,31 @@ from holdfast.core.instances.half_restored import restore_labels
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.inputs import LaunchSettings
 from holdfast.core.launch.launcher import Launcher
-from holdfast.core.offers.agent_features import Inspections
+from holdfast.core.offers.agent_features import AgentInspections
+from holdfast.core.offers.agent_search import AgentSearch
 from holdfast.core.offers.answers import NeededAgents, answer_offers
-from holdfast.core.offers.attempt import Attempt, Matching
+from holdfast.core.offers.attempt import MatchingState, StartAttempt
 from holdfast.core.offers.bare_volumes import BareVolumes
 from holdfast.core.offers.contradictions import contradicted_tasks
-from holdfast.core.offers.duplicates import Duplicates
-from holdfast.core.offers.evaluation import Evaluation
+from holdfast.core.offers.duplicates import DuplicateTracker
+from holdfast.core.offers.evaluation import OfferEvaluation
 from holdfast.core.offers.headroom import Headroom
-from holdfast.core.offers.held import NO_CONTEXT, OfferContext
-from holdfast.core.offers.new_places import NewPlaces
+from holdfast.core.offers.held_offers import NO_CONTEXT, OfferContext
 from holdfast.core.offers.offered_agents import OfferedAgents
-from holdfast.core.offers.outcomes import Launch, Operations
+from holdfast.core.offers.outcomes import AgentOperations, LaunchOutcome
 from holdfast.core.offers.resizing import Resizing
+from holdfast.core.offers.rounds import OfferRound, RoundPlanner
 from holdfast.core.offers.stages import run_stages
-from holdfast.core.offers.turns import OfferRound, RoundPlanner
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.pacing import SLICE
 from holdfast.core.placement.difference import Json
-from holdfast.core.placement.owner import Owner
-from holdfast.core.placement.pool import AgentPool, PoolKey, pools
+from holdfast.core.placement.owner import ReservationOwner
+from holdfast.core.placement.pool import AgentPool, PoolKey, group_into_pools
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.volumes.grow import follow_sizes
+from holdfast.core.volumes.grow import update_resize_restart
 from holdfast.mesos.messages import Offer
 
-MOST_WORK = 120
+MAX_WORK = 120
 """The units of work after which a step with many agents ends. A launched instance is one unit, and
 so is each of its tasks."""
 
@@ -57,7 +57,7 @@ TRIES_PER_UNIT = 10
 """The tries that count as one unit of work. A try is an attempt to start an instance, or a check of
 one agent for an instance."""
 
-MOST_LAUNCHES = 200
+MAX_LAUNCHES = 200
 """The most launches in a step with few agents. Such a step may do more work, because an agent that
 it has used makes its next offer only a second later."""
 
@@ -65,7 +65,7 @@ MAX_TRIES = 3_000
 """The most tries in any step."""
 
 MoveLauncher = Callable[
-    [Owner, OfferedAgents, str | None, float], Iterable[tuple[PoolKey, list[Json]]]
+    [ReservationOwner, OfferedAgents, str | None, float], Iterable[tuple[PoolKey, list[Json]]]
 ]
 """A function that uses the remaining offers for moves, which copy an instance's data to another
 agent. It also gets the service's region and the time. It yields pools with their operations."""
@@ -82,7 +82,7 @@ class OfferEvaluator:
         ledger: Ledger,
         settings: LaunchSettings,
         new_id: Callable[[], str],
-        inspections: Inspections,
+        inspections: AgentInspections,
         headroom: Headroom,
     ) -> None:
         self._ledger = ledger
@@ -102,86 +102,90 @@ class OfferEvaluator:
         """Grows and shrinks volumes."""
         self._bare_volumes = BareVolumes()
         """Detects reservations of which only the volumes still exist."""
-        self._agent_search = NewPlaces(ledger, new_id, inspections)
+        self._agent_search = AgentSearch(ledger, new_id, inspections)
         """Chooses the agent for a new reservation."""
         self.other_work = 0
         """How many events and instances the step has already handled. The core sets this."""
         self.unexpected = UnexpectedResources(ledger)
         """Cleans up the reservations and volumes that no instance uses."""
-        self.duplicates = Duplicates(ledger, self.unexpected)
+        self.duplicates = DuplicateTracker(ledger, self.unexpected)
         """Tracks the copies of the service's reservations that cloned machines offer."""
         self.launcher = Launcher(ledger, settings, new_id)
         """Records a launch in the ledger, and builds its operations."""
 
-    def use(
+    def use_offers(
         self,
         offers: Sequence[Offer],
         wanted: Collection[Requirement],
         home_region: str | None,
         now: float,
-        closing: Iterable[str] = (),
-        others: MoveLauncher | None = None,
+        awaited_agent_ids: Iterable[str] = (),
+        launch_moves: MoveLauncher | None = None,
         *,
-        beside: OfferContext = NO_CONTEXT,
-    ) -> Evaluation:
+        context: OfferContext = NO_CONTEXT,
+    ) -> OfferEvaluation:
         """Use the offers for the wanted pod instances, in order, up to the limits of one step.
 
         `home_region` is the master's region. The agents in `awaited_agent_ids` get a short filter,
         because their offers are needed again soon. `context` describes the other held offers.
         """
-        result = Evaluation()
+        result = OfferEvaluation()
         operations: OperationsByAgent = defaultdict(list)
 
         # 1. Group the offers by agent, and compare them with the records.
-        round_ = self._continue_round(offers) or self._begin_round(offers, len(wanted), beside, now)
+        round_ = self._continue_round(offers) or self._begin_round(
+            offers, len(wanted), context, now
+        )
         if wanted:
             # A volume that the records lack blocks its instance, whichever held offer has it.
-            other_pools = pools(beside.with_unrecorded_volume)
+            other_pools = group_into_pools(context.with_unrecorded_volume)
             all_pools = chain(round_.pools.values(), other_pools.values())
-            result.unrecorded = self.unexpected.unrecorded(all_pools)
+            result.unrecorded = self.unexpected.find_unrecorded_volumes(all_pools)
         self._agent_search.spreading.on_offers(round_.pools.values())
         agents = OfferedAgents(round_.pools, self._ledger.index, round_.instance_limit)
         tasks_to_reconcile = contradicted_tasks(self._ledger, round_.pools.values())
 
         # 2. Take each instance through the stages.
-        matching = self.matching(agents, home_region, result, now)
+        matching = self.matching_state(agents, home_region, result, now)
         is_unfinished = self._start_instances(matching, wanted, round_, operations)
 
         # 3. Let moves use the resources that the instances have not taken.
-        if others is not None and not is_unfinished:
-            for key, move_operations in others(self._owner(), agents, matching.region, now):
+        if launch_moves is not None and not is_unfinished:
+            for key, move_operations in launch_moves(self._owner(), agents, matching.region, now):
                 agents.on_resources_taken(key)
                 operations[key] += move_operations
 
         # 4. Keep unused offers for the instances that were not tried yet.
         answered = self._keep_unused_offers(round_, agents, operations, is_unfinished)
-        result.answered = frozenset(id_ for pool in answered.values() for id_ in pool.offer_ids)
+        result.answered_ids = frozenset(id_ for pool in answered.values() for id_ in pool.offer_ids)
         self._inspections.ask_for_versions(answered.values(), now)
 
         # 5. Clean up reservations and volumes that no instance needs.
         for key, pool in answered.items():
-            result.ask += tasks_to_reconcile.get(key, ())
-            if cleanup := self.unexpected.clean(pool, result.decisions, now):
+            result.tasks_to_reconcile += tasks_to_reconcile.get(key, ())
+            if cleanup := self.unexpected.cleanup_operations(pool, result.log_lines, now):
                 operations[key] += cleanup
-            if cleanup := self.duplicates.cleanup_operations(pool, result.decisions, now):
+            if cleanup := self.duplicates.cleanup_operations(pool, result.log_lines, now):
                 operations[key] += cleanup
 
         # 6. Check the remaining resources for running instances that must grow.
         growing_ids = self._check_headroom(answered, result, now)
 
         # 7. Accept or decline.
-        needed = NeededAgents(is_unfinished, awaited_ids=set(closing), growing_ids=growing_ids)
+        needed = NeededAgents(
+            is_unfinished, awaited_ids=set(awaited_agent_ids), growing_ids=growing_ids
+        )
         if not is_unfinished:
             not_started = {requirement.name for requirement in wanted}.difference(result.started)
             needed.add_waiting(self._ledger, not_started)
         result.calls += answer_offers(answered, operations, needed)
         return result
 
-    def matching(
-        self, agents: OfferedAgents, home_region: str | None, result: Evaluation, now: float
-    ) -> Matching:
+    def matching_state(
+        self, agents: OfferedAgents, home_region: str | None, result: OfferEvaluation, now: float
+    ) -> MatchingState:
         """Return the state that the stages need in order to use the offers of these agents."""
-        return Matching(
+        return MatchingState(
             ledger=self._ledger,
             new_id=self._new_id,
             inspections=self._inspections,
@@ -196,14 +200,14 @@ class OfferEvaluator:
             now=now,
         )
 
-    def _owner(self) -> Owner:
+    def _owner(self) -> ReservationOwner:
         """Return the roles, the labels and the site policy for new reservations."""
         ledger = self._ledger
         assert ledger.framework.current is not None
         # The new disks of a restored instance get more labels. The cache computes them only once,
         # however many agents the instance tries.
         disk_labels = cache(partial(restore_labels, ledger))
-        return Owner(
+        return ReservationOwner(
             ledger.service,
             ledger.framework.current,
             self._settings.executor,
@@ -215,7 +219,7 @@ class OfferEvaluator:
         self, offers: Sequence[Offer], wanted_count: int, context: OfferContext, now: float
     ) -> OfferRound:
         """Combine the offers into pools, each with the arrival time of its oldest offer."""
-        by_key = pools(offers)
+        by_key = group_into_pools(offers)
         if context.made_after:
             for pool in by_key.values():
                 pool.made_after = min(context.made_after.get(id_, inf) for id_ in pool.offer_ids)
@@ -234,7 +238,7 @@ class OfferEvaluator:
 
     def _start_instances(
         self,
-        matching: Matching,
+        matching: MatchingState,
         wanted: Collection[Requirement],
         round_: OfferRound,
         operations: OperationsByAgent,
@@ -246,9 +250,9 @@ class OfferEvaluator:
         agents, result = matching.agents, matching.result
         # Each event or instance that the step has already handled is half a unit of work. A quarter
         # of the budget always remains for launches.
-        work_budget = max(MOST_WORK / 4, MOST_WORK - self.other_work / 2)
+        work_budget = max(MAX_WORK / 4, MAX_WORK - self.other_work / 2)
         # SLICE is the usual number of instances that any part of the core handles in one step.
-        max_launches = min(SLICE, MOST_LAUNCHES) if round_.is_large else MOST_LAUNCHES
+        max_launches = min(SLICE, MAX_LAUNCHES) if round_.is_large else MAX_LAUNCHES
         requirements = self._round_planner.instances_to_try(round_, wanted)
         for attempt_count, requirement in enumerate(requirements):
             tries = attempt_count + agents.try_count
@@ -260,8 +264,8 @@ class OfferEvaluator:
             accepted = self._try_to_start(matching, requirement)
             round_.tried[name] = requirement
             if accepted is not None:
-                agents.on_resources_taken(accepted.pool)
-                operations[accepted.pool] += accepted.operations
+                agents.on_resources_taken(accepted.pool_key)
+                operations[accepted.pool_key] += accepted.operations
                 result.work += _work_of(accepted.operations)
                 continue
             # If the cause applies to all instances of the pod, the round can skip the others.
@@ -273,26 +277,26 @@ class OfferEvaluator:
                 planner.record_refusals(round_, requirement, {})
         return agents.hit_instance_limit
 
-    def _try_to_start(self, matching: Matching, wanted: Requirement) -> Operations | None:
+    def _try_to_start(self, matching: MatchingState, wanted: Requirement) -> AgentOperations | None:
         """Run the stages for one instance, and record its launch.
 
         Return the operations that launch it or resize its volumes. Return None if it waits.
         """
-        attempt = Attempt(wanted)
+        attempt = StartAttempt(wanted)
         outcome = run_stages(matching, attempt)
-        if not isinstance(outcome, Launch):
-            return outcome if isinstance(outcome, Operations) else None
+        if not isinstance(outcome, LaunchOutcome):
+            return outcome if isinstance(outcome, AgentOperations) else None
         placement = outcome.placement
-        features = self._inspections.features(placement.reservation.agent_id)
+        features = self._inspections.features_of(placement.reservation.agent_id)
         operations, log_lines = self.launcher.launch(
             attempt.wanted, placement, outcome.how, matching.now, features
         )
-        matching.result.decisions += log_lines
+        matching.result.log_lines += log_lines
         matching.result.started.append(wanted.name)
         if attempt.grows_later:
             # A volume is smaller than an operator has asked for, so record a restart that grows it.
-            follow_sizes(self._ledger, self._ledger.pods[wanted.name])
-        return Operations(placement.pool, operations)
+            update_resize_restart(self._ledger, self._ledger.pods[wanted.name])
+        return AgentOperations(placement.pool_key, operations)
 
     def _keep_unused_offers(
         self,
@@ -316,7 +320,7 @@ class OfferEvaluator:
         return answered
 
     def _check_headroom(
-        self, answered: Mapping[PoolKey, AgentPool], result: Evaluation, now: float
+        self, answered: Mapping[PoolKey, AgentPool], result: OfferEvaluation, now: float
     ) -> set[str]:
         """Check the offers for the running instances that must grow. Return their agents' ids."""
         agent_ids: set[str] = set()

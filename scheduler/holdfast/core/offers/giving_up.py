@@ -9,32 +9,38 @@ service's records (the *ledger*), and `attempt.wanted` is the instance to start.
 A stage that clears `attempt.reserved` lets a later stage find a new agent in the same offers.
 """
 
-from holdfast.core.offers.attempt import Attempt, Matching
-from holdfast.core.offers.cannot_encrypt import leave_agent, must_leave
-from holdfast.core.offers.guardrails import forbidden_start
-from holdfast.core.offers.outcomes import WAIT, Launch, Wait
+from holdfast.core.offers.attempt import MatchingState, StartAttempt
+from holdfast.core.offers.cannot_encrypt import leave_agent, must_leave_agent
+from holdfast.core.offers.guardrails import start_breach
+from holdfast.core.offers.outcomes import WAIT, LaunchOutcome, WaitOutcome
 from holdfast.core.offers.placing import ANEW
-from holdfast.core.offers.unused import give_up, give_up_unused, refused_by
+from holdfast.core.offers.unused_reservations import (
+    agents_that_refuse,
+    give_up_reservation,
+    give_up_unused,
+)
 from holdfast.core.placement.guardrails import as_refusal
 
 
-def leave_agent_that_cannot_encrypt(matching: Matching, attempt: Attempt) -> Wait | None:
+def leave_agent_that_cannot_encrypt(
+    matching: MatchingState, attempt: StartAttempt
+) -> WaitOutcome | None:
     """Give up the reservation if the launch there failed because the disk cannot encrypt."""
     reserved = attempt.reserved
-    if reserved is None or not must_leave(reserved.pod):
+    if reserved is None or not must_leave_agent(reserved.pod):
         return None
     log_line = leave_agent(matching.ledger, matching.new_id, reserved.pod, matching.now)
     if log_line is None:
         why = "encryption: it cannot encrypt, and has yet to unmount the external volumes"
         matching.result.refuse(reserved.pod.name, reserved.reservation.hostname, why)
         return WAIT
-    matching.result.decisions.append(log_line)
+    matching.result.log_lines.append(log_line)
     matching.agents.on_reservation_left(reserved.reservation)
     attempt.reserved = None
     return None
 
 
-def leave_forbidden_agent(matching: Matching, attempt: Attempt) -> Wait | None:
+def leave_forbidden_agent(matching: MatchingState, attempt: StartAttempt) -> WaitOutcome | None:
     """Give up the reservation if the operator's site policy forbids data on its agent.
 
     A later offer gives the instance a new reservation. The instance keeps the reservation while the
@@ -46,17 +52,21 @@ def leave_forbidden_agent(matching: Matching, attempt: Attempt) -> Wait | None:
     pod, hostname = reserved.pod, reserved.offer.hostname
     if pod.may_hold_data or ledger.guardrails.unknown is not None:
         return None
-    breach = forbidden_start(ledger, pod, attempt.wanted, reserved.offer.region)
+    breach = start_breach(ledger, pod, attempt.wanted, reserved.offer.region)
     if breach is None:
         return None
-    give_up(ledger, matching.new_id, pod, f"nothing ran on {hostname}: {breach}", matching.now)
+    give_up_reservation(
+        ledger, matching.new_id, pod, f"nothing ran on {hostname}: {breach}", matching.now
+    )
     matching.agents.on_reservation_left(reserved.reservation)
-    matching.result.decisions.append(f"{pod.name} leaves {hostname}: {breach}")
+    matching.result.log_lines.append(f"{pod.name} leaves {hostname}: {breach}")
     matching.result.refuse(pod.name, hostname, str(as_refusal(breach)))
     return WAIT
 
 
-def leave_agent_that_refuses_launches(matching: Matching, attempt: Attempt) -> Launch | None:
+def leave_agent_that_refuses_launches(
+    matching: MatchingState, attempt: StartAttempt
+) -> LaunchOutcome | None:
     """Launch the instance on another agent if its own agent has refused several launches in a row.
 
     The instance keeps its reservation until another agent can take it.
@@ -65,7 +75,7 @@ def leave_agent_that_refuses_launches(matching: Matching, attempt: Attempt) -> L
     if reserved is None or reserved.offer is None:
         return None
     pod = reserved.pod
-    refusing_agent_ids = refused_by(matching.ledger, pod)
+    refusing_agent_ids = agents_that_refuse(matching.ledger, pod)
     if not refusing_agent_ids:
         return None
     placement = matching.agent_search.find(
@@ -80,13 +90,13 @@ def leave_agent_that_refuses_launches(matching: Matching, attempt: Attempt) -> L
     if placement is None:
         return None
     why = f"agent {reserved.offer.hostname} cannot start it: {pod.tasks[0].message}"
-    give_up(matching.ledger, matching.new_id, pod, why, matching.now)
+    give_up_reservation(matching.ledger, matching.new_id, pod, why, matching.now)
     matching.agents.on_reservation_left(reserved.reservation)
-    matching.result.decisions.append(f"{pod.name} moves to another agent: {why}")
-    return Launch(placement, ANEW)
+    matching.result.log_lines.append(f"{pod.name} moves to another agent: {why}")
+    return LaunchOutcome(placement, ANEW)
 
 
-def leave_unused_reservation(matching: Matching, attempt: Attempt) -> None:
+def leave_unused_reservation(matching: MatchingState, attempt: StartAttempt) -> None:
     """Give up the reservation if it never came into use, or if svc.yml asks for other volumes."""
     reserved = attempt.reserved
     if reserved is None:
@@ -96,11 +106,11 @@ def leave_unused_reservation(matching: Matching, attempt: Attempt) -> None:
         matching.new_id,
         reserved.pod,
         attempt.wanted.spec,
-        matching.agents.by_key,
+        matching.agents.pools_by_key,
         matching.now,
     )
     if why is None:
         return
-    matching.result.decisions.append(f"{reserved.pod.name}: {why}")
+    matching.result.log_lines.append(f"{reserved.pod.name}: {why}")
     matching.agents.on_reservation_left(reserved.reservation)
     attempt.reserved = None

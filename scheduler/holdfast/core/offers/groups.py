@@ -17,9 +17,9 @@ import math
 from collections.abc import Iterable, Iterator
 
 from holdfast.core.instances.requirement import Requirement
-from holdfast.core.records.index import values_at
+from holdfast.core.records.index import placement_values
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.replicated.near_copy import remoteness
+from holdfast.core.replicated.near_copy import distance_to_copies
 from holdfast.mesos.messages import Offer
 
 _SortKey = tuple[bool, float, bool, int, int, str]
@@ -55,12 +55,16 @@ class Grouping:
             distance = 0
             if replicated_specs:
                 distance = min(
-                    remoteness(ledger.replicas, spec, offer) for spec in replicated_specs
+                    distance_to_copies(ledger.replicas, spec, offer) for spec in replicated_specs
                 )
-            instance_count = ledger.index.counts.get(offer.agent_id, 0)
+            instance_count = ledger.index.instance_count_by_agent.get(offer.agent_id, 0)
             criteria = not has_reservation, distance, has_gpus, instance_count
 
-            combination = criteria, offer.zone, *[values_at(offer, field) for field in fields]
+            combination = (
+                criteria,
+                offer.zone,
+                *[placement_values(offer, field) for field in fields],
+            )
             number = self._offer_counts.get(combination, 0) + 1
             self._offer_counts[combination] = number
             self._sort_keys.append((*criteria, number, offer.hostname))
@@ -95,7 +99,11 @@ class Grouping:
 
     def _previous_hosts(self, wanted: Iterable[Requirement]) -> set[str]:
         """Return the hosts on which the wanted instances ran before their restore."""
-        if not self._ledger.index.restoring:
+        if not self._ledger.index.restore_sources:
             return set()
         pods = (self._ledger.pods.get(requirement.name) for requirement in wanted)
-        return {pod.home.hostname for pod in pods if pod is not None and pod.home is not None}
+        return {
+            pod.address_before_restore.hostname
+            for pod in pods
+            if pod is not None and pod.address_before_restore is not None
+        }

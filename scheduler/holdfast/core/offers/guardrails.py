@@ -12,14 +12,14 @@ The `ledger` holds the service's records, and a `Pod` is the record of one insta
 from dataclasses import replace
 
 from holdfast.core.instances.requirement import Requirement
-from holdfast.core.placement.guardrails import forbidden_reservation
+from holdfast.core.placement.guardrails import reservation_breach
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.service.policy.breach import Breach
 
 
-def forbidden_start(
+def start_breach(
     ledger: Ledger, pod: Pod, wanted: Requirement, region: str | None
 ) -> Breach | None:
     """Return the breach if the wanted tasks may not start on the reservation, or None if they may.
@@ -33,22 +33,22 @@ def forbidden_start(
     if pod.may_hold_data and not is_restore:
         return None
     assert pod.reservation is not None
-    return forbidden_reservation(ledger.guardrails, replace(pod.reservation, region=region))
+    return reservation_breach(ledger.guardrails, replace(pod.reservation, region=region))
 
 
-def follow_domain(ledger: Ledger, pool: AgentPool) -> None:
+def record_fault_domain(ledger: Ledger, pool: AgentPool) -> None:
     """Record the region and the zone that an agent's offers (`pool`) show.
 
     An agent can get its fault domain while instances run on it, so their records are updated. If an
     operator has named the host as the target of a move, its location is remembered as well. The
     scheduler can then report that the policy forbids the move.
     """
-    is_move_target = ledger.index.asked_for.get(pool.hostname)
+    is_move_target = ledger.index.move_count_by_named_host.get(pool.hostname)
     if is_move_target:
-        ledger.observed.named_hosts[pool.hostname] = pool
+        ledger.observed.named_move_targets[pool.hostname] = pool
     if not ledger.guardrails.applies:
         return
-    for name in ledger.index.on_agent(pool.agent_id):
+    for name in ledger.index.instances_on_agent(pool.agent_id):
         pod = ledger.pods[name]
         reservation = pod.reservation
         if reservation is None:

@@ -17,13 +17,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from holdfast.core.instances.ownership import may_be_given_back
-from holdfast.core.instances.requirement import Reason
-from holdfast.core.offers.agent_features import AgentRefusal, Inspections, needs
+from holdfast.core.instances.requirement import WaitReason
+from holdfast.core.offers.agent_features import AgentInspections, AgentRefusal, agent_needs
 from holdfast.core.offers.versioned_keys import versioned_keys
 from holdfast.core.placement.constraints import Refusal
-from holdfast.core.placement.evaluate import lacking
+from holdfast.core.placement.evaluate import take_room_to_grow
 from holdfast.core.placement.owner import ExecutorShare, role_for
-from holdfast.core.placement.pool import AgentPool, Free, PoolKey
+from holdfast.core.placement.pool import AgentPool, FreeResources, PoolKey
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.reservations import Reservation
@@ -33,7 +33,7 @@ from holdfast.service.model import PodSpec
 VALID_SECONDS = 15.0
 """How long an offer with enough room permits the stop."""
 
-AGAIN_SECONDS = 300.0
+RETRY_SECONDS = 300.0
 """How long an instance runs after it has fallen back, before it may be stopped for another try."""
 
 
@@ -62,7 +62,9 @@ class _Fallback:
 class Headroom:
     """The running instances that wait for room to grow, and the latest check of each one."""
 
-    def __init__(self, ledger: Ledger, executor: ExecutorShare, inspections: Inspections) -> None:
+    def __init__(
+        self, ledger: Ledger, executor: ExecutorShare, inspections: AgentInspections
+    ) -> None:
         self._ledger = ledger
         """The records of the service."""
         self._executor = executor
@@ -78,34 +80,34 @@ class Headroom:
         self._changed: list[str] = []
         """The instances that `take_changed` returns next."""
 
-    def grows(self, pod: Pod, spec: PodSpec) -> bool:
+    def must_grow(self, pod: Pod, spec: PodSpec) -> bool:
         """Return whether `spec` needs resources or agent features that the instance lacks now."""
         if pod.reservation is None:
             return False
-        new_features = {*needs(spec), *versioned_keys(spec)}
+        new_features = {*agent_needs(spec), *versioned_keys(spec)}
         if new_features and pod.tasks:
             running_spec = self._ledger.spec_of(pod)
-            new_features -= {*needs(running_spec), *versioned_keys(running_spec)}
+            new_features -= {*agent_needs(running_spec), *versioned_keys(running_spec)}
         if new_features:
             return True
-        nothing_free = Free()
-        return lacking(self._executor, spec, pod.reservation, nothing_free) is not None
+        nothing_free = FreeResources()
+        return take_room_to_grow(self._executor, spec, pod.reservation, nothing_free) is not None
 
-    def refusal(self, pod: Pod, spec: PodSpec, now: float) -> Reason | None:
+    def reason_to_keep_running(self, pod: Pod, spec: PodSpec, now: float) -> WaitReason | None:
         """Return why the instance must not be stopped for an update to `spec` yet.
 
         Return None if the instance does not grow, or if its agent has just offered the room. If an
         offer is needed, the instance is added to `waiting` until `stop_waiting` is called.
         """
-        if pod.reservation is None or not self.grows(pod, spec):
+        if pod.reservation is None or not self.must_grow(pod, spec):
             return None
         host = pod.reservation.hostname
 
         fallback = self._fallbacks.get(pod.name)
         if fallback is not None and fallback.resource_id == pod.reservation.resource_id:
-            next_try = fallback.at + AGAIN_SECONDS
+            next_try = fallback.at + RETRY_SECONDS
             if now < next_try:
-                return Reason(
+                return WaitReason(
                     f"it cannot grow yet: agent {host} had no room for that when it was stopped. It"
                     " keeps its former resources until the next try",
                     next_try,
@@ -120,10 +122,10 @@ class Headroom:
         self.waiting[pod.name] = spec
         return self._describe_wait(pod, host, refusal)
 
-    def _describe_wait(self, pod: Pod, host: str, refusal: Refusal | None) -> Reason:
+    def _describe_wait(self, pod: Pod, host: str, refusal: Refusal | None) -> WaitReason:
         """Return the reason for operators. `refusal` is None if no recent offer was checked."""
         if isinstance(refusal, AgentRefusal):  # a missing feature, not missing room
-            return Reason(f"it keeps running unchanged: {refusal.sentence_for(host)}")
+            return WaitReason(f"it keeps running unchanged: {refusal.sentence_for(host)}")
         if refusal is None:
             text = f"it keeps running unchanged until agent {host} offers the room to grow"
         else:
@@ -132,12 +134,12 @@ class Headroom:
             # An instance that may return to dcos-commons or Marathon must keep its volumes.
             if not may_be_given_back(pod):
                 text += f". To move it to an agent with room, type `holdfast pod move {pod.name}`"
-        return Reason(f"{text}{self._how_to_cancel_growth(pod)}", needs_room=True)
+        return WaitReason(f"{text}{self._how_to_cancel_growth(pod)}", needs_room=True)
 
     def _how_to_cancel_growth(self, pod: Pod) -> str:
         """Return how to undo a pending `holdfast volumes grow` of the instance, or else ""."""
         for volume in pod.local_volumes:
-            requested_mb = self._ledger.ordered_size(pod.name, volume.path)
+            requested_mb = self._ledger.requested_size(pod.name, volume.path)
             if requested_mb > volume.size_mb:
                 size = scalar_text(volume.size_mb)
                 return f". To cancel that, type `holdfast volumes grow {volume.id} {size}`"
@@ -165,7 +167,7 @@ class Headroom:
             return check.refusal
         return None
 
-    def forget(self, name: str) -> None:
+    def stop_waiting(self, name: str) -> None:
         """Stop checking offers for the instance. `reason_to_keep_running` may add it again."""
         self.waiting.pop(name, None)
 
@@ -187,12 +189,12 @@ class Headroom:
             pool = pools.get(PoolKey(reservation.agent_id, role))
             if pool is None:
                 continue
-            free = pool.free(reservation.pre_reserved_role)
-            refusal = self._inspections.refusal(spec, pool, now, pod)
+            free = pool.copy_of_free(reservation.pre_reserved_role)
+            refusal = self._inspections.check_agent(spec, pool, now, pod)
             if refusal is None:
-                refusal = lacking(self._executor, spec, reservation, free)
+                refusal = take_room_to_grow(self._executor, spec, reservation, free)
             if refusal is None:
-                pool.leave(free)  # so that another instance does not count on the same room
+                pool.set_free(free)  # so that another instance does not count on the same room
             previous = self._checks.get(name)
             self._checks[name] = _RoomCheck(now, spec, refusal)
             refusals[name] = refusal
@@ -200,7 +202,7 @@ class Headroom:
                 self._changed.append(name)
         return refusals
 
-    def fell_back(self, name: str, reservation: Reservation, now: float) -> None:
+    def record_fallback(self, name: str, reservation: Reservation, now: float) -> None:
         """Record that the instance was stopped to grow, but restarts with its previous resources.
 
         The next try is delayed only if room was the cause, and not a missing feature.
@@ -210,12 +212,12 @@ class Headroom:
             self._checks.pop(name, None)
         self._changed.append(name)
 
-    def due(self, now: float) -> list[str]:
+    def take_changed(self, now: float) -> list[str]:
         """Return the instances with a new check, fallback or ended delay since the last call."""
         names = self._changed
         self._changed = []
         for name, fallback in list(self._fallbacks.items()):
-            if fallback.at + AGAIN_SECONDS <= now:
+            if fallback.at + RETRY_SECONDS <= now:
                 del self._fallbacks[name]
                 names.append(name)
         return names

@@ -19,11 +19,11 @@ from typing import Final
 from holdfast.core.placement.constraints import Refusal, crowding, first_refusal, spread_rules
 from holdfast.core.placement.difference import Placement
 from holdfast.core.placement.pool import AgentPool, PoolKey
-from holdfast.core.records.index import Index, Peers, values_at
+from holdfast.core.records.index import LedgerIndex, PeerLocations, placement_values
 from holdfast.core.records.reservations import Reservation
 from holdfast.service.model import Constraint, Operator, PodSpec
 
-Ask = Callable[[AgentPool], Placement | Refusal]
+TryAgent = Callable[[AgentPool], Placement | Refusal]
 """A function that places one instance on a pool, or returns why the instance does not fit there."""
 
 _TryAndRecord = Callable[[AgentPool], Placement | None]
@@ -54,9 +54,9 @@ class OfferedAgents:
     """
 
     def __init__(
-        self, by_key: Mapping[PoolKey, AgentPool], index: Index, instance_limit: int | None
+        self, by_key: Mapping[PoolKey, AgentPool], index: LedgerIndex, instance_limit: int | None
     ) -> None:
-        self.by_key = by_key
+        self.pools_by_key = by_key
         """The pools, by agent and role."""
         self.try_count = 0
         """How often an instance was tried on an agent. The caller limits its work by this count."""
@@ -72,7 +72,7 @@ class OfferedAgents:
         """The instances whose volumes these offers resize. Nothing else may use those volumes."""
         self._index = index
         """The index of the service's records, with the number of instances on each agent."""
-        self._pools = list(self.by_key.values())
+        self._pools = list(self.pools_by_key.values())
         """The pools, by number."""
         self._number_by_resource_id: dict[str, int] = {}
         """The first pool that offers each reserved resource."""
@@ -89,7 +89,7 @@ class OfferedAgents:
         self._last_change: dict[PoolKey, int] = {}
         """The version in which resources were last taken from each pool."""
 
-    def holding(self, reservation: Reservation) -> AgentPool | None:
+    def pool_that_offers(self, reservation: Reservation) -> AgentPool | None:
         """Return the first pool that offers any part of the reservation, or None.
 
         The pool is on the recorded host, because `duplicates.py` hides the copies on other hosts.
@@ -114,7 +114,12 @@ class OfferedAgents:
         return any(queue.all_refusals is refusals for queue in self._shared_queues.values())
 
     def place(
-        self, spec: PodSpec, role: str, peers: Peers, ask: Ask, without: Collection[str] | None
+        self,
+        spec: PodSpec,
+        role: str,
+        peers: PeerLocations,
+        try_agent: TryAgent,
+        excluded_ids: Collection[str] | None,
     ) -> Placement | Mapping[str, str] | None:
         """Return a placement on the best agent that fits, or each agent's refusal by hostname.
 
@@ -124,10 +129,10 @@ class OfferedAgents:
         the spec. These instances then share one queue and its refusals. With a collection of agent
         ids, even an empty one, the instance gets its own queue without these agents.
         """
-        is_shared = without is None
+        is_shared = excluded_ids is None
         queue = self._shared_queues.get(id(spec)) if is_shared else None
         if queue is None:
-            queue = self._new_queue(spec, role, without or ())
+            queue = self._new_queue(spec, role, excluded_ids or ())
             if is_shared:
                 self._shared_queues[id(spec)] = queue
         if queue.all_refusals is not None and queue.all_refusals_version == self._version:
@@ -135,7 +140,7 @@ class OfferedAgents:
 
         def try_and_record(pool: AgentPool) -> Placement | None:
             self.try_count += 1
-            result = ask(pool)
+            result = try_agent(pool)
             if isinstance(result, Placement):
                 return result
             queue.last_refusals[pool.key] = self._version, str(result)
@@ -144,7 +149,7 @@ class OfferedAgents:
         placement = queue.place_on_best(peers, try_and_record, self._instance_limit)
         self.hit_instance_limit |= queue.hit_instance_limit
         if placement is not None:
-            instance_count = self._index.counts[placement.pool.agent_id]
+            instance_count = self._index.instance_count_by_agent[placement.pool_key.agent_id]
             self.next_instance_limit = max(self.next_instance_limit, instance_count)
             return placement
         if queue.hit_instance_limit:
@@ -197,7 +202,7 @@ class _AgentQueue:
     when it reaches the top.
     """
 
-    def __init__(self, spec: PodSpec, pools: Mapping[int, AgentPool], index: Index) -> None:
+    def __init__(self, spec: PodSpec, pools: Mapping[int, AgentPool], index: LedgerIndex) -> None:
         self.spec = spec
         """The pod spec. The reference also keeps `id(spec)` from being reused."""
         self.last_refusals: dict[PoolKey, tuple[int, str]] = {}
@@ -232,7 +237,7 @@ class _AgentQueue:
             self._group_of = dict.fromkeys(self._pools, groups[()])
         else:
             for number, pool in self._pools.items():
-                values = tuple(values_at(pool, rule.field) for rule in self._group_rules)
+                values = tuple(placement_values(pool, rule.field) for rule in self._group_rules)
                 self._group_of[number] = groups.setdefault(values, [])
                 self._group_of[number].append(self._rank(number))
         for group in groups.values():
@@ -246,7 +251,12 @@ class _AgentQueue:
         """
         pool = self._pools[number]
         wastes_gpus = pool.has_gpus and not self._needs_gpus
-        return wastes_gpus, self._index.counts.get(pool.agent_id, 0), pool.hostname, number
+        return (
+            wastes_gpus,
+            self._index.instance_count_by_agent.get(pool.agent_id, 0),
+            pool.hostname,
+            number,
+        )
 
     def all_pools_ranked(self) -> list[AgentPool]:
         """Return all pools with the best first, including those that have left the queue."""
@@ -260,7 +270,7 @@ class _AgentQueue:
                 heappush(self._group_heads, self._rank(number))
 
     def place_on_best(
-        self, peers: Peers, try_agent: _TryAndRecord, instance_limit: int | None
+        self, peers: PeerLocations, try_agent: _TryAndRecord, instance_limit: int | None
     ) -> Placement | None:
         """Return a placement on the best agent that fits, or None.
 
@@ -277,7 +287,7 @@ class _AgentQueue:
 
     def _search(
         self,
-        peers: Peers,
+        peers: PeerLocations,
         try_agent: _TryAndRecord,
         instance_limit: int | None,
         max_crowding: tuple[float, ...],

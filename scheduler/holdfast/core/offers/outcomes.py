@@ -11,16 +11,16 @@ from holdfast.core.placement.pool import PoolKey
 
 
 @dataclass(frozen=True, slots=True)
-class Wait:
+class WaitOutcome:
     """The outcome that the instance does not start. The stage records any reason separately."""
 
 
-WAIT = Wait()
+WAIT = WaitOutcome()
 """The only instance of this outcome, which has no fields."""
 
 
 @dataclass(slots=True)
-class Launch:
+class LaunchOutcome:
     """The outcome that the instance starts on these offers."""
 
     placement: Placement
@@ -30,17 +30,17 @@ class Launch:
 
 
 @dataclass(slots=True)
-class Operations:
+class AgentOperations:
     """Operations for an ACCEPT of one agent's offers.
 
     A stage returns them to resize volumes. The instance then starts on a later offer.
     """
 
-    pool: PoolKey
+    pool_key: PoolKey
     """The agent and the role whose offers are accepted."""
     operations: list[Json]
     """Mesos' `Offer.Operation` messages, in order."""
 
 
-Outcome = Wait | Launch | Operations
+StageOutcome = WaitOutcome | LaunchOutcome | AgentOperations
 """Any result that ends an attempt."""

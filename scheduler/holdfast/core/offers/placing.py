@@ -8,14 +8,14 @@ returns an outcome to end the attempt, or None to continue. `matching` has the o
 service's records (the *ledger*), and `attempt.wanted` is the instance to start.
 """
 
-from holdfast.core.launch.idle_cpus import as_run_by
-from holdfast.core.offers.attempt import Attempt, ExistingReservation, Matching
-from holdfast.core.offers.outcomes import WAIT, Launch, Wait
+from holdfast.core.launch.idle_cpus import with_cpus_left_by
+from holdfast.core.offers.attempt import ExistingReservation, MatchingState, StartAttempt
+from holdfast.core.offers.outcomes import WAIT, LaunchOutcome, WaitOutcome
 from holdfast.core.offers.unrecorded_tasks import unrecorded_task
-from holdfast.core.offers.unused import is_outdated
+from holdfast.core.offers.unused_reservations import is_outdated
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.difference import Placement
-from holdfast.core.placement.evaluate import join, resume
+from holdfast.core.placement.evaluate import place_in_running_executor, place_on_reservation
 from holdfast.core.placement.owner import role_for
 from holdfast.core.placement.pool import AgentPool, PoolKey
 from holdfast.core.records.pods import Pod
@@ -28,10 +28,12 @@ ANEW = "as a new instance"
 ATTACHING = "with its replicated volumes"
 
 
-def join_running_executor(matching: Matching, attempt: Attempt) -> Launch | Wait | None:
+def join_running_executor(
+    matching: MatchingState, attempt: StartAttempt
+) -> LaunchOutcome | WaitOutcome | None:
     """Launch tasks in the instance's running executor, if the requirement asks for that."""
     ledger, wanted = matching.ledger, attempt.wanted
-    if not wanted.join:  # the instance needs a new executor
+    if not wanted.joins_executor:  # the instance needs a new executor
         return None
     unrecorded = unrecorded_task(ledger, wanted, matching.now)
     if unrecorded is not None:
@@ -42,29 +44,33 @@ def join_running_executor(matching: Matching, attempt: Attempt) -> Launch | Wait
     reservation = pod.reservation
     assert reservation is not None
     role = role_for(ledger.service, reservation.pre_reserved_role)
-    offer = matching.agents.by_key.get(PoolKey(reservation.agent_id, role))
+    offer = matching.agents.pools_by_key.get(PoolKey(reservation.agent_id, role))
     if offer is None:
         return WAIT
-    spec = as_run_by(pod.executor, wanted.spec)  # with the cpus that the executor leaves to tasks
+    spec = with_cpus_left_by(
+        pod.executor, wanted.spec
+    )  # with the cpus that the executor leaves to tasks
     tasks = [spec.task(name) for name in wanted.tasks]
-    joined = join(matching.owner, spec, pod.name, reservation, tasks, offer)
+    joined = place_in_running_executor(matching.owner, spec, pod.name, reservation, tasks, offer)
     if isinstance(joined, Refusal):
         matching.result.refuse(wanted.name, offer.hostname, str(joined))
         return WAIT
-    return Launch(joined, JOINING)
+    return LaunchOutcome(joined, JOINING)
 
 
-def find_reservation(matching: Matching, attempt: Attempt) -> None:
+def find_reservation(matching: MatchingState, attempt: StartAttempt) -> None:
     """Find the instance's reservation and the offer that contains it, for the next stages."""
     pod = matching.ledger.pods.get(attempt.wanted.name)
     if pod is None or pod.reservation is None:
         attempt.reserved = None
     else:
-        offer = matching.agents.holding(pod.reservation)
+        offer = matching.agents.pool_that_offers(pod.reservation)
         attempt.reserved = ExistingReservation(pod, pod.reservation, offer)
 
 
-def resume_on_reservation(matching: Matching, attempt: Attempt) -> Launch | Wait | None:
+def resume_on_reservation(
+    matching: MatchingState, attempt: StartAttempt
+) -> LaunchOutcome | WaitOutcome | None:
     """Launch the instance on its offered reservation, or wait until the agent can run it there."""
     reserved, spec = attempt.reserved, attempt.wanted.spec
     if reserved is None or reserved.offer is None:
@@ -74,15 +80,21 @@ def resume_on_reservation(matching: Matching, attempt: Attempt) -> Launch | Wait
     pod, offer, now = reserved.pod, reserved.offer, matching.now
     expected = _expected_in_offer(pod, reserved.reservation, offer)
     expected = matching.bare_volumes.still_reserved(pod, expected, offer, now)
-    refusal = matching.inspections.refusal(spec, offer, now, pod)  # the agent may lack a feature
-    result = refusal or resume(matching.owner, spec, pod.name, expected, offer, matching.new_id)
+    refusal = matching.inspections.check_agent(
+        spec, offer, now, pod
+    )  # the agent may lack a feature
+    result = refusal or place_on_reservation(
+        matching.owner, spec, pod.name, expected, offer, matching.new_id
+    )
     if isinstance(result, Placement):
-        return Launch(result, RESUMING)
+        return LaunchOutcome(result, RESUMING)
     matching.result.refuse(pod.name, offer.hostname, str(result))
     return WAIT
 
 
-def place_on_new_agent(matching: Matching, attempt: Attempt) -> Launch | Wait | None:
+def place_on_new_agent(
+    matching: MatchingState, attempt: StartAttempt
+) -> LaunchOutcome | WaitOutcome | None:
     """Launch an instance that has no reservation on the best agent that can take it.
 
     An instance with a reservation never starts here, because it would get empty volumes.
@@ -96,7 +108,7 @@ def place_on_new_agent(matching: Matching, attempt: Attempt) -> Launch | Wait | 
     if placement is None:
         return WAIT
     has_replicated_volumes = wanted.spec.data_outlives_agent
-    return Launch(placement, ATTACHING if has_replicated_volumes else ANEW)
+    return LaunchOutcome(placement, ATTACHING if has_replicated_volumes else ANEW)
 
 
 def _expected_in_offer(pod: Pod, reservation: Reservation, offer: AgentPool) -> Reservation:
@@ -112,5 +124,5 @@ def _expected_in_offer(pod: Pod, reservation: Reservation, offer: AgentPool) -> 
     if offer.agent_id != reservation.agent_id or not any(task.uncertain for task in pod.tasks):
         return reservation
     if reservation.volumes:
-        return reservation.proven()  # all volumes are certain
-    return reservation.settled()  # all parts are certain
+        return reservation.after_launch()  # all volumes are certain
+    return reservation.with_all_existing()  # all parts are certain

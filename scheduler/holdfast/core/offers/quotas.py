@@ -9,9 +9,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from holdfast.core.effects import AskQuotas
-from holdfast.core.events import QuotasTold
+from holdfast.core.events import QuotasReceived
 from holdfast.core.outbox import Outbox
-from holdfast.core.placement.evaluate import amounts
+from holdfast.core.placement.evaluate import required_amounts
 from holdfast.core.placement.owner import ExecutorShare
 from holdfast.core.records.pods import Pod
 from holdfast.mesos.messages import Quota
@@ -19,42 +19,42 @@ from holdfast.mesos.scalars import scalar_text
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ANY_ROLE, PodSpec, ServiceSpec
 
-PATIENCE_SECONDS = 10.0
+FIRST_REQUEST_SECONDS = 10.0
 """How long instances must wait for offers before the first request."""
 
-AGAIN_SECONDS = 60.0
+REFRESH_SECONDS = 60.0
 """The time between further requests."""
 
 UNITS = {"cpus": "cpus", "mem": "MB of memory", "disk": "MB of disk", "gpus": "gpus"}
 """The unit in messages, by Mesos' name of the resource."""
 
 
-class Quotas:
+class QuotaPoller:
     """The master's latest list of quotas, which is refreshed while instances wait for offers."""
 
-    def __init__(self, out: Outbox) -> None:
-        self._outbox = out
+    def __init__(self, outbox: Outbox) -> None:
+        self._outbox = outbox
         """Collects the requests, which are sent later."""
-        self.known: Mapping[str, Quota] = {}
+        self.by_role: Mapping[str, Quota] = {}
         """The quotas, by role. It is empty while no instance waits."""
         self._next_request_at: float | None = None
         """When to ask the master next. None while no instance waits."""
 
-    def ask(self, waits: bool, now: float) -> None:
+    def request_if_due(self, has_waiting_instances: bool, now: float) -> None:
         """Ask the master if a request is due. Forget the quotas when no instance waits."""
-        if not waits:
+        if not has_waiting_instances:
             self._next_request_at = None
-            self.known = {}
+            self.by_role = {}
         elif self._next_request_at is None:
-            self._next_request_at = now + PATIENCE_SECONDS
+            self._next_request_at = now + FIRST_REQUEST_SECONDS
         elif now >= self._next_request_at:
-            self._next_request_at = now + AGAIN_SECONDS
+            self._next_request_at = now + REFRESH_SECONDS
             self._outbox.send(AskQuotas())
 
-    def told(self, event: QuotasTold) -> None:
+    def on_quotas_received(self, event: QuotasReceived) -> None:
         """Keep the master's response, unless no instance waits any more."""
         if self._next_request_at is not None:
-            self.known = event.quotas
+            self.by_role = event.quotas
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +70,7 @@ class QuotaLimits:
     executor: ExecutorShare
     """The resources that each instance needs for its executor."""
 
-    def hold_up(self, name: str) -> str | None:
+    def why_blocked(self, name: str) -> str | None:
         """Return which limit leaves less than the instance still needs, or None if no limit does.
 
         No quota blocks a pod with a `pre-reserved-role`. Mesos counts static reservations as used
@@ -96,7 +96,7 @@ class QuotaLimits:
 
     def _unreserved_needs(self, spec: PodSpec, pod: Pod | None) -> Mapping[str, float]:
         """Return the amount of each resource that the instance needs beyond its reservation."""
-        cpus, memory_mb, gpus = amounts(spec, self.executor)
+        cpus, memory_mb, gpus = required_amounts(spec, self.executor)
         reservation = pod.reservation if pod else None
         if reservation is None:
             disk_mb = float(sum(volume.size_mb for volume in spec.volumes))

@@ -18,11 +18,11 @@ from typing import NamedTuple
 
 from holdfast.core.effects import Decline, Relabel
 from holdfast.core.events import RelabelAnswered
-from holdfast.core.offers.held import HeldOffers
+from holdfast.core.offers.held_offers import HeldOffers
 from holdfast.core.outbox import Outbox
 from holdfast.core.placement.evaluate import missing_parts
 from holdfast.core.placement.owner import MARATHON_GUARD_LABEL
-from holdfast.core.placement.pool import AgentPool, pools
+from holdfast.core.placement.pool import AgentPool, group_into_pools
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.reservations import Reservation
@@ -48,10 +48,10 @@ class Relabelling:
     """The attempts to relabel reservations. There is one attempt between two launches."""
 
     def __init__(
-        self, ledger: Ledger, out: Outbox, offers: HeldOffers, new_id: Callable[[], str]
+        self, ledger: Ledger, outbox: Outbox, offers: HeldOffers, new_id: Callable[[], str]
     ) -> None:
         self._ledger = ledger
-        self._outbox = out
+        self._outbox = outbox
         """Collects the requests, calls and log lines, which are sent later."""
         self._offers = offers
         """The offers that are not answered yet."""
@@ -62,11 +62,11 @@ class Relabelling:
         self._tried_after: dict[str, str] = {}
         """By resource id, the id of the instance's last executor at the time of the attempt."""
 
-    def holds_offers(self, now: float) -> bool:
+    def relabel_and_hold_offers(self, now: float) -> bool:
         """Request the relabelling of offered reservations. Return whether the offers must wait."""
         if self._ledger.service.shared_role is None:
             return False
-        for pool in pools(self._offers.values()).values():
+        for pool in group_into_pools(self._offers.current_group()).values():
             for resource_id in pool.reserved:
                 record = self._record_with(resource_id)
                 if record is not None:
@@ -89,7 +89,7 @@ class Relabelling:
             name = _pod_of(record).name
             self._outbox.log(f"relabelling the reservation of {name} on {pool.hostname}")
         if reservation != record.reservation:
-            self._put(record, reservation)
+            self._store_reservation(record, reservation)
 
     def _take_due_calls(
         self, record: Pod | Retired, reservation: Reservation, pool: AgentPool
@@ -99,9 +99,11 @@ class Relabelling:
         The volumes come first, except those that are about to be destroyed. The cpus, memory and
         ports follow only if an instance still has them, and the complete reservation is offered.
         """
-        to_destroy = self._ledger.intents
+        to_destroy = self._ledger.destroy_intents
         ids = [volume.resource_id for volume in reservation.volumes if volume.id not in to_destroy]
-        if isinstance(record, Pod) and not missing_parts(reservation, pool.seen(reservation)):
+        if isinstance(record, Pod) and not missing_parts(
+            reservation, pool.offered_parts(reservation)
+        ):
             ids.append(reservation.resource_id)
         last_executor_id = _pod_of(record).executor_id or ""
         calls = []
@@ -117,7 +119,7 @@ class Relabelling:
                 calls.append(_relabel_call(pool, with_old_key))
         return tuple(calls)
 
-    def answered(self, event: RelabelAnswered) -> None:
+    def on_relabel_response(self, event: RelabelAnswered) -> None:
         """Handle the master's response to a request."""
         request = self._open_requests.pop(event.id, None)
         if request is None:
@@ -129,7 +131,9 @@ class Relabelling:
 
     def _decline_offers_of(self, agent_id: str) -> None:
         """Decline the agent's offers, whose labels are outdated. Their RESCIND may arrive later."""
-        offer_ids = tuple(offer.id for offer in self._offers.values() if offer.agent_id == agent_id)
+        offer_ids = tuple(
+            offer.id for offer in self._offers.current_group() if offer.agent_id == agent_id
+        )
         if offer_ids:
             self._offers.drop(offer_ids)
             self._outbox.send(Decline(offer_ids, 0.0))
@@ -144,22 +148,24 @@ class Relabelling:
         self._outbox.log(f"cannot relabel {subject}: {event.refusal}. It is kept", warning=True)
         still_open = {other.reservation.resource_id for other in self._open_requests.values()}
         if event.no_effect and reservation.resource_id not in still_open:
-            self._put(record, replace(reservation, relabelling=request.reservation.relabelling))
+            self._store_reservation(
+                record, replace(reservation, relabelling=request.reservation.relabelling)
+            )
 
     def _record_with(self, resource_id: str) -> Pod | Retired | None:
         """Return the record whose reservation has this resource id, or None."""
         ledger = self._ledger
-        name = ledger.index.holders.get(resource_id)
+        name = ledger.index.instance_by_resource.get(resource_id)
         if name is not None:
             return ledger.pods[name]
-        retired_id = ledger.index.left.get(resource_id, "")
+        retired_id = ledger.index.retired_by_resource.get(resource_id, "")
         return ledger.retired.get(retired_id)
 
-    def _put(self, record: Pod | Retired, reservation: Reservation) -> None:
+    def _store_reservation(self, record: Pod | Retired, reservation: Reservation) -> None:
         """Store the record with this reservation."""
         pod = replace(_pod_of(record), reservation=reservation)
         if isinstance(record, Retired):
-            self._ledger.put_retired(replace(record, former=pod))
+            self._ledger.put_retired(replace(record, former_record=pod))
         else:
             self._ledger.put_pod(pod)
 
@@ -176,4 +182,4 @@ def _relabel_call(pool: AgentPool, parts: Sequence[Resource]) -> Json:
 
 def _pod_of(record: Pod | Retired) -> Pod:
     """Return the instance's record. A `Retired` has it as it was when the instance left."""
-    return record.former if isinstance(record, Retired) else record
+    return record.former_record if isinstance(record, Retired) else record

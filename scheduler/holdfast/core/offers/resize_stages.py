@@ -10,12 +10,12 @@ service's records (the *ledger*), and `attempt.wanted` is the instance to start.
 
 from dataclasses import replace
 
-from holdfast.core.offers.attempt import Attempt, Matching
-from holdfast.core.offers.outcomes import WAIT, Operations, Wait
+from holdfast.core.offers.attempt import MatchingState, StartAttempt
+from holdfast.core.offers.outcomes import WAIT, AgentOperations, WaitOutcome
 from holdfast.core.placement.constraints import Refusal
 
 
-def wait_for_rest_of_offer(matching: Matching, attempt: Attempt) -> Wait | None:
+def wait_for_rest_of_offer(matching: MatchingState, attempt: StartAttempt) -> WaitOutcome | None:
     """Let an instance that must grow wait briefly for an offer of its agent's free resources."""
     if matching.resizing.must_wait_for_free_resources(
         attempt.wanted, matching.agents, matching.now
@@ -24,7 +24,7 @@ def wait_for_rest_of_offer(matching: Matching, attempt: Attempt) -> Wait | None:
     return None
 
 
-def grow_volumes(matching: Matching, attempt: Attempt) -> Operations | None:
+def grow_volumes(matching: MatchingState, attempt: StartAttempt) -> AgentOperations | None:
     """Grow the offered volumes that are smaller than the requirement asks for.
 
     If the agent lacks the free space for a size from an operator's command, the instance continues
@@ -48,6 +48,6 @@ def grow_volumes(matching: Matching, attempt: Attempt) -> Operations | None:
     return grown
 
 
-def shrink_volumes(matching: Matching, attempt: Attempt) -> Operations | None:
+def shrink_volumes(matching: MatchingState, attempt: StartAttempt) -> AgentOperations | None:
     """Shrink the offered volumes for which an operator has set a smaller size."""
     return matching.resizing.shrink(attempt.wanted, matching.agents, matching.result, matching.now)

@@ -12,13 +12,13 @@ sizes that it should have. A *pool* is the combined offers of one agent.
 from typing import NamedTuple
 
 from holdfast.core.instances.requirement import Requirement
-from holdfast.core.offers.evaluation import Evaluation
+from holdfast.core.offers.evaluation import OfferEvaluation
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.offered_agents import OfferedAgents
-from holdfast.core.offers.outcomes import Operations
+from holdfast.core.offers.outcomes import AgentOperations
 from holdfast.core.placement.constraints import Refusal
-from holdfast.core.placement.evaluate import growth_operations, has_volumes
-from holdfast.core.placement.owner import Owner
+from holdfast.core.placement.evaluate import are_all_volumes_offered, growth_operations
+from holdfast.core.placement.owner import ReservationOwner
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
@@ -73,9 +73,9 @@ class Resizing:
         offered = self._offered_volumes(wanted, agents)
         if offered is None:
             return False
-        free = offered.pool.free(offered.reservation.pre_reserved_role)
+        free = offered.pool.copy_of_free(offered.reservation.pre_reserved_role)
         has_free_resources = free.ports or free.amounts["disk"]
-        if has_free_resources or not self._headroom.grows(offered.pod, wanted.spec):
+        if has_free_resources or not self._headroom.must_grow(offered.pod, wanted.spec):
             self._partial_offer_since.pop(wanted.name, None)
             return False
         since = self._partial_offer_since.setdefault(wanted.name, now)
@@ -86,12 +86,12 @@ class Resizing:
 
     def grow(
         self,
-        owner: Owner,
+        owner: ReservationOwner,
         wanted: Requirement,
         agents: OfferedAgents,
-        result: Evaluation,
+        result: OfferEvaluation,
         now: float,
-    ) -> Operations | Refusal | None:
+    ) -> AgentOperations | Refusal | None:
         """Return the operations that grow the volumes, or a refusal if the agent lacks the space.
 
         Return None if the volumes are not offered, are large enough, or have not grown in time.
@@ -112,31 +112,31 @@ class Resizing:
         if since is not None and now >= since + GROW_RETRY_SECONDS:
             since = None
         if since is not None and now >= since + GROW_SECONDS:
-            result.decisions.append(
+            result.log_lines.append(
                 f"{name} starts with its volumes as they are: Mesos has not made them larger"
             )
             return None
         self._growing_since[name] = since or now
-        pool.leave(remaining_free)
+        pool.set_free(remaining_free)
         agents.resized.add(name)
         result.refuse(name, pool.hostname, "its volumes are made larger first")
-        return Operations(pool.key, operations)
+        return AgentOperations(pool.key, operations)
 
     def shrink(
-        self, wanted: Requirement, agents: OfferedAgents, result: Evaluation, now: float
-    ) -> Operations | None:
+        self, wanted: Requirement, agents: OfferedAgents, result: OfferEvaluation, now: float
+    ) -> AgentOperations | None:
         """Return the operations that shrink the offered volumes, or None if none must shrink."""
         offered = self._offered_volumes(wanted, agents)
         if offered is None:
             return None
         pod, pool = offered.pod, offered.pool
         operations, log_lines = self._shrinking.operations(pod, pool, now)
-        result.decisions += log_lines
+        result.log_lines += log_lines
         if not operations:
             return None
         agents.resized.add(pod.name)
         result.refuse(pod.name, pool.hostname, "its volumes are made smaller first")
-        return Operations(pool.key, operations)
+        return AgentOperations(pool.key, operations)
 
     def _offered_volumes(
         self, wanted: Requirement, agents: OfferedAgents
@@ -145,7 +145,9 @@ class Resizing:
         pod = self._ledger.pods.get(wanted.name)
         if pod is None or pod.reservation is None:
             return None
-        pool = agents.holding(pod.reservation)
-        if pool is None or not has_volumes(pod.reservation, pool.seen(pod.reservation)):
+        pool = agents.pool_that_offers(pod.reservation)
+        if pool is None or not are_all_volumes_offered(
+            pod.reservation, pool.offered_parts(pod.reservation)
+        ):
             return None
         return _OfferedVolumes(pod, pod.reservation, pool)

@@ -15,10 +15,10 @@ from collections.abc import Mapping
 
 from holdfast.core.effects import Revive, Suppress
 from holdfast.core.outbox import Outbox
-from holdfast.core.placement.owner import role_for, roles
+from holdfast.core.placement.owner import required_roles, role_for
 from holdfast.core.records.stored_service import StoredService
 
-TOKENS = 5
+BUCKET_TOKENS = 5
 """The size of a token bucket: how many REVIVE calls it allows without a pause."""
 
 REFILL_SECONDS = 5.0
@@ -53,7 +53,7 @@ class _TokenBucket:
     def __init__(self, refill_seconds: float) -> None:
         self._refill_seconds = refill_seconds
         """The time in which the bucket gains one token."""
-        self._tokens = float(TOKENS)
+        self._tokens = float(BUCKET_TOKENS)
         """The number of tokens at the time `_updated_at`."""
         self._updated_at = 0.0
         """When `_tokens` was computed."""
@@ -72,14 +72,14 @@ class _TokenBucket:
 
     def _tokens_at(self, now: float) -> float:
         gained = max(0.0, now - self._updated_at) / self._refill_seconds
-        return min(float(TOKENS), self._tokens + gained)
+        return min(float(BUCKET_TOKENS), self._tokens + gained)
 
 
-class Demand:
+class OfferDemand:
     """The needs of one service for offers, and what the master was last asked for."""
 
-    def __init__(self, out: Outbox, suppresses: bool = True) -> None:
-        self._outbox = out
+    def __init__(self, outbox: Outbox, suppresses: bool = True) -> None:
+        self._outbox = outbox
         """Collects the calls, which are sent later."""
         self._may_suppress = suppresses
         """False if the scheduler is configured never to send SUPPRESS."""
@@ -112,7 +112,7 @@ class Demand:
         self._next_sweep_at = 0.0
         """The earliest time of the next periodic sweep."""
 
-    def subscribed(self, suppressed: bool) -> None:
+    def on_subscribed(self, suppressed: bool) -> None:
         """Treat all needs as new, after a subscription or after a failed REVIVE or SUPPRESS.
 
         `suppressed` says whether the subscription asked for no offers. A REVIVE is needed either
@@ -123,21 +123,21 @@ class Demand:
         self._uncovered = set(self._needs)
         self._changed = dict.fromkeys(self._needs)
 
-    def offered(self, now: float) -> None:
+    def on_offers(self, now: float) -> None:
         """Record that offers have arrived."""
         self._last_offer_at = now
 
-    def sweep(self, now: float) -> None:
+    def request_all_offers(self, now: float) -> None:
         """Begin a sweep, so that all agents make an offer."""
         self._sweep_until = now + SWEEP_SECONDS
         self._next_sweep_at = now + SWEEP_PERIOD
 
     @property
-    def instances_wait(self) -> bool:
+    def has_waiting_instances(self) -> bool:
         """Whether a pod instance waits for an offer."""
         return len(self._needs) > len(self._other_needs)
 
-    def need(self, name: str, key: str | None, urgent: bool = False) -> None:
+    def set_need(self, name: str, key: str | None, urgent: bool = False) -> None:
         """Set the key of a need. A key of None removes the need."""
         if urgent and key is not None:
             self._urgent_needs.add(name)
@@ -155,8 +155,12 @@ class Demand:
         else:
             self._uncovered.discard(name)
 
-    def update(
-        self, others: Mapping[str, bool], left: bool, now: float, expects_more: bool = False
+    def revive_or_suppress(
+        self,
+        other_needs: Mapping[str, bool],
+        has_leftovers: bool,
+        now: float,
+        expects_more: bool = False,
     ) -> None:
         """Send REVIVE or SUPPRESS if the needs require a call.
 
@@ -164,9 +168,9 @@ class Demand:
         urgent. `has_leftovers` says that reservations or volumes remain to be cleaned up.
         `expects_more` says that instances may need offers in a moment, as during a rolling update.
         """
-        if left and now >= self._next_sweep_at:
-            self.sweep(now)
-        self._replace_other_needs(others, now)
+        if has_leftovers and now >= self._next_sweep_at:
+            self.request_all_offers(now)
+        self._replace_other_needs(other_needs, now)
         if self._needs:
             self._revive_if_due(now)
         else:
@@ -179,9 +183,9 @@ class Demand:
         if now < self._sweep_until:
             keys.add(f"sweep {self._sweep_until}")  # each sweep has a new key
         for key in self._other_needs - keys:
-            self.need(key, None)
+            self.set_need(key, None)
         for key in keys:
-            self.need(key, key, urgency_by_key.get(key, False))
+            self.set_need(key, key, urgency_by_key.get(key, False))
         self._other_needs = keys
 
     def _suppress_if_due(self, now: float, expects_more: bool) -> None:
@@ -236,7 +240,7 @@ def subscribed_roles(stored: StoredService) -> tuple[str, ...]:
     These are the roles of its pods, and the roles of the *retired* reservations that its instances
     have left. A retired reservation can only be cleaned up if it is offered.
     """
-    result = set(roles(stored.service))
+    result = set(required_roles(stored.service))
     for retired in stored.retired.values():
         result.add(role_for(stored.service, retired.reservation.pre_reserved_role))
     return tuple(sorted(result))

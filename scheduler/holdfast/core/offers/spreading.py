@@ -12,10 +12,10 @@ that has made an offer since then was already tried, so the instance does not wa
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
-from holdfast.core.disruption.cordon import closed
+from holdfast.core.disruption.cordon import maintenance_refusal
 from holdfast.core.placement.constraints import Refusal, crowding, first_refusal, spread_rules
 from holdfast.core.placement.pool import AgentPool
-from holdfast.core.records.index import Peers, values_at
+from holdfast.core.records.index import PeerLocations, placement_values
 from holdfast.core.records.ledger import Ledger
 from holdfast.service.model import PodSpec
 
@@ -76,9 +76,11 @@ class Spreading:
                 pool.hostname, pool.region, pool.zone, pool.attributes, self._offer_set
             )
             self._agents[pool.agent_id] = agent
-            self._samples[tuple(values_at(agent, field) for field in fields)] = agent
+            self._samples[tuple(placement_values(agent, field) for field in fields)] = agent
 
-    def refusal(self, spec: PodSpec, pool: AgentPool, peers: Peers, now: float) -> Refusal | None:
+    def refusal(
+        self, spec: PodSpec, pool: AgentPool, peers: PeerLocations, now: float
+    ) -> Refusal | None:
         """Return a refusal if the instance should wait for a better agent than that of `pool`."""
         rules = spread_rules(spec.placement)
         crowding_here = crowding(rules, pool, peers)
@@ -121,13 +123,13 @@ class Spreading:
         return ()
 
     def _is_worth_waiting_for(
-        self, spec: PodSpec, agent_id: str, agent: _KnownAgent, peers: Peers
+        self, spec: PodSpec, agent_id: str, agent: _KnownAgent, peers: PeerLocations
     ) -> bool:
         """Return whether the agent is likely to offer, and the instance would be allowed there."""
         # An agent on which an instance has left a reservation is probably lost. The replacement of
         # that instance must not wait for it.
-        if self._ledger.index.left_on(agent_id):
+        if self._ledger.index.retired_on_agent(agent_id):
             return False
-        if closed(self._ledger, agent.hostname):  # the host is in maintenance
+        if maintenance_refusal(self._ledger, agent.hostname):  # the host is in maintenance
             return False
         return first_refusal(spec.placement, agent, peers) is None

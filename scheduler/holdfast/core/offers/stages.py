@@ -12,23 +12,23 @@ up. Only the stages of `giving_up` give up a reservation.
 from collections.abc import Iterable
 
 from holdfast.core.offers import giving_up, placing, resize_stages, start_checks
-from holdfast.core.offers.attempt import Attempt, Matching, Stage
-from holdfast.core.offers.outcomes import WAIT, Launch, Outcome
+from holdfast.core.offers.attempt import MatchingState, OfferStage, StartAttempt
+from holdfast.core.offers.outcomes import WAIT, LaunchOutcome, StageOutcome
 
-PREPARATION: tuple[Stage, ...] = (
+PREPARATION: tuple[OfferStage, ...] = (
     start_checks.refuse_forbidden_mount,
     placing.join_running_executor,
 )
 """The stages that run first. Tasks that join a running executor get no further than this."""
 
-RESIZING: tuple[Stage, ...] = (
+RESIZING: tuple[OfferStage, ...] = (
     resize_stages.wait_for_rest_of_offer,
     resize_stages.grow_volumes,
     resize_stages.shrink_volumes,
 )
 """The stages that change the size of volumes. A new instance has no volumes, and skips them."""
 
-PLACEMENT: tuple[Stage, ...] = (
+PLACEMENT: tuple[OfferStage, ...] = (
     # Is a start safe for the data?
     start_checks.wait_for_unrecorded,
     start_checks.wait_for_doubtful_move,
@@ -53,7 +53,7 @@ FALLEN_BACK = "with its former resources on its volumes, since there is no room 
 """The phrase in the log for the launch of an instance that falls back."""
 
 
-def run_stages(matching: Matching, attempt: Attempt) -> Outcome:
+def run_stages(matching: MatchingState, attempt: StartAttempt) -> StageOutcome:
     """Run the stages for the instance `attempt.wanted` on the current offers. Return the outcome.
 
     An instance that was stopped in order to grow may find that the free resources are gone. It
@@ -66,24 +66,26 @@ def run_stages(matching: Matching, attempt: Attempt) -> Outcome:
     if outcome is not None:
         return outcome
 
-    previous = attempt.wanted.otherwise  # the instance with its previous resources, if it grows
+    previous = attempt.wanted.fallback  # the instance with its previous resources, if it grows
     if previous is None:
         return _first_outcome(PLACEMENT, matching, attempt) or WAIT
     if not attempt.cannot_grow:
         outcome = _first_outcome(PLACEMENT, matching, attempt)
-        if isinstance(outcome, Launch):
+        if isinstance(outcome, LaunchOutcome):
             return outcome
 
     # Fall back.
     attempt.wanted = previous
     outcome = _first_outcome(PLACEMENT, matching, attempt)
-    if not isinstance(outcome, Launch):
+    if not isinstance(outcome, LaunchOutcome):
         return WAIT
-    matching.headroom.fell_back(previous.name, outcome.placement.reservation, matching.now)
-    return Launch(outcome.placement, FALLEN_BACK)
+    matching.headroom.record_fallback(previous.name, outcome.placement.reservation, matching.now)
+    return LaunchOutcome(outcome.placement, FALLEN_BACK)
 
 
-def _first_outcome(stages: Iterable[Stage], matching: Matching, attempt: Attempt) -> Outcome | None:
+def _first_outcome(
+    stages: Iterable[OfferStage], matching: MatchingState, attempt: StartAttempt
+) -> StageOutcome | None:
     for stage in stages:
         outcome = stage(matching, attempt)
         if outcome is not None:

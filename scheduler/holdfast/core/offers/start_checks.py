@@ -11,18 +11,18 @@ service's records (the *ledger*), and `attempt.wanted` is the instance to start.
 
 from dataclasses import replace
 
-from holdfast.core.offers.attempt import Attempt, Matching
-from holdfast.core.offers.guardrails import forbidden_start
-from holdfast.core.offers.outcomes import WAIT, Wait
+from holdfast.core.offers.attempt import MatchingState, StartAttempt
+from holdfast.core.offers.guardrails import start_breach
+from holdfast.core.offers.outcomes import WAIT, WaitOutcome
 from holdfast.core.offers.unrecorded_tasks import unrecorded_task
 from holdfast.core.placement.guardrails import as_refusal
-from holdfast.core.records.move_doubt import why_held
-from holdfast.core.records.writers import possible_writers
+from holdfast.core.records.external_writers import possible_writers
+from holdfast.core.records.move_doubt import why_move_blocks_start
 from holdfast.core.replicated.supply import has_lost_storage
 from holdfast.service.external_volumes import forbidden_mount
 
 
-def refuse_forbidden_mount(matching: Matching, attempt: Attempt) -> Wait | None:
+def refuse_forbidden_mount(matching: MatchingState, attempt: StartAttempt) -> WaitOutcome | None:
     """Refuse all agents if the pod mounts a forbidden external volume.
 
     An earlier release of Holdfast may have stored such a definition. The *fallback* is the previous
@@ -31,16 +31,16 @@ def refuse_forbidden_mount(matching: Matching, attempt: Attempt) -> Wait | None:
     """
     wanted = attempt.wanted
     if why := forbidden_mount(wanted.spec):
-        hosts = (pool.hostname for pool in matching.agents.by_key.values())
+        hosts = (pool.hostname for pool in matching.agents.pools_by_key.values())
         matching.result.refusals[wanted.name] = dict.fromkeys(hosts, f"external-volumes: {why}")
         return WAIT
-    fallback = wanted.otherwise
+    fallback = wanted.fallback
     if fallback is not None and forbidden_mount(fallback.spec):
-        attempt.wanted = replace(wanted, otherwise=None)
+        attempt.wanted = replace(wanted, fallback=None)
     return None
 
 
-def wait_for_unrecorded(matching: Matching, attempt: Attempt) -> Wait | None:
+def wait_for_unrecorded(matching: MatchingState, attempt: StartAttempt) -> WaitOutcome | None:
     """Wait while Mesos shows a volume or a task of the instance that the records lack.
 
     The records may be outdated, and the instance would then start on old or empty volumes.
@@ -57,20 +57,20 @@ def wait_for_unrecorded(matching: Matching, attempt: Attempt) -> Wait | None:
     return WAIT
 
 
-def wait_for_doubtful_move(matching: Matching, attempt: Attempt) -> Wait | None:
+def wait_for_doubtful_move(matching: MatchingState, attempt: StartAttempt) -> WaitOutcome | None:
     """Wait while it is unknown whether the source or the target of a move has the newest data.
 
     A move copies the instance's volumes to another agent, and then starts the instance there.
     """
     name = attempt.wanted.name
-    why = why_held(matching.ledger, name)
+    why = why_move_blocks_start(matching.ledger, name)
     if not why:
         return None
     matching.result.refuse(name, matching.ledger.moves[name].source_host, why)
     return WAIT
 
 
-def wait_for_writers(matching: Matching, attempt: Attempt) -> Wait | None:
+def wait_for_writers(matching: MatchingState, attempt: StartAttempt) -> WaitOutcome | None:
     """Wait while another task may still write to an external volume of the instance.
 
     An offer of the instance's reservation proves that its own tasks have ended, but only under the
@@ -83,11 +83,11 @@ def wait_for_writers(matching: Matching, attempt: Attempt) -> Wait | None:
     if not all(writer.is_current(name) for writer in writers):
         # Another instance, or a predecessor of this one, became a possible writer after the start
         # was decided. Let the plan decide again.
-        ledger.changes.look_again(name)
+        ledger.changes.mark_changed(name)
         return WAIT
     reservation = ledger.pods[name].reservation
     assert reservation is not None
-    offer = matching.agents.holding(reservation)
+    offer = matching.agents.pool_that_offers(reservation)
     if offer is None:
         return WAIT
     if offer.agent_id != reservation.agent_id:
@@ -97,18 +97,18 @@ def wait_for_writers(matching: Matching, attempt: Attempt) -> Wait | None:
     return None
 
 
-def wait_for_lost_storage(matching: Matching, attempt: Attempt) -> Wait | None:
+def wait_for_lost_storage(matching: MatchingState, attempt: StartAttempt) -> WaitOutcome | None:
     """Wait if a replicated (Ceph) volume has become unusable since the start was decided."""
     return WAIT if has_lost_storage(matching.ledger, attempt.wanted) else None
 
 
-def refuse_forbidden_start(matching: Matching, attempt: Attempt) -> Wait | None:
+def refuse_forbidden_start(matching: MatchingState, attempt: StartAttempt) -> WaitOutcome | None:
     """Refuse a start that would bring data to an agent that the operator's site policy forbids."""
     reserved = attempt.reserved
     if reserved is None or reserved.offer is None:
         return None
     pod, offer = reserved.pod, reserved.offer
-    breach = forbidden_start(matching.ledger, pod, attempt.wanted, offer.region)
+    breach = start_breach(matching.ledger, pod, attempt.wanted, offer.region)
     if breach is None:
         return None
     why = str(as_refusal(breach))

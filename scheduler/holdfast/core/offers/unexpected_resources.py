@@ -23,24 +23,24 @@ from typing import NamedTuple
 
 from holdfast.core.effects import DropKey
 from holdfast.core.instances.ownership import shares_its_role
-from holdfast.core.offers.guardrails import follow_domain
-from holdfast.core.offers.releases import Releases
+from holdfast.core.offers.guardrails import record_fault_domain
+from holdfast.core.offers.release_guard import ReleaseGuard
 from holdfast.core.offers.unmounts import UNMOUNT_SECONDS
 from holdfast.core.placement.owner import (
-    POD,
-    RESERVATION,
+    POD_LABEL,
+    RESERVATION_LABEL,
     RESOURCE_ID,
-    SERVICE,
+    SERVICE_LABEL,
     foreign_owner,
     role_for,
 )
 from holdfast.core.placement.pool import AgentPool, PoolKey
 from holdfast.core.records.causes import CauseCode
+from holdfast.core.records.external_writers import awaits_unmount, may_write
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Retired
 from holdfast.core.records.stored_service import StoredService
-from holdfast.core.records.unrecorded import WAY_BACK, newest
-from holdfast.core.records.writers import awaits_unmount, may_write
+from holdfast.core.records.unrecorded import OUTDATED_RECORDS_ADVICE, latest_ids
 from holdfast.core.volumes.duplicate import OnAgent
 from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.mesos import operations
@@ -65,7 +65,7 @@ _WHY_DESTROYED = {CauseCode.HALF_COPY: "a half copy", CauseCode.NEVER_STARTED: "
 
 
 @dataclass(frozen=True, slots=True)
-class UnknownResource:
+class UnrecordedResource:
     """A volume or a task that the records lack, and that blocks the start of its pod instance."""
 
     hostname: str
@@ -119,9 +119,9 @@ class UnexpectedResources:
         """The running timers, by a watched name or by the id of a retired record."""
         self._destroyed: set[str] = set()
         """The ids of the volumes for which this process has sent a DESTROY."""
-        self._exited_executors = newest(())
+        self._exited_executors = latest_ids(())
         """The ids of the latest executors whose containers, and so whose mounts, are gone."""
-        self.releases = Releases()
+        self.release_guard = ReleaseGuard()
         """Prevents a second UNRESERVE or DESTROY of a resource, which would crash the agent."""
         self._watch_earlier_destroys()
 
@@ -130,45 +130,48 @@ class UnexpectedResources:
         retired_volume_ids: set[str] = set()
         for retired in self._ledger.retired.values():
             retired_volume_ids.update(volume.id for volume in retired.reservation.volumes)
-        for volume_id, intent in self._ledger.intents.items():
+        for volume_id, intent in self._ledger.destroy_intents.items():
             if intent.sent_to is not None and volume_id not in retired_volume_ids:
                 self._watch(PoolKey(*intent.sent_to), volume_id)
 
     def _watch(self, key: PoolKey, name: str) -> None:
         self._watched.setdefault(key, {})[name] = None
 
-    def executor_exited(self, executor_id: str | None) -> None:
+    def on_executor_exited(self, executor_id: str | None) -> None:
         """Restart the timer of the executor's retired reservation, which is offered only from now.
 
         This matters for replicated (Ceph) volumes, because the executor takes time to detach them.
         """
         if executor_id is None or not self._ledger.replicated.volumes:
             return
-        self._exited_executors = newest((*self._exited_executors, executor_id))
+        self._exited_executors = latest_ids((*self._exited_executors, executor_id))
         for retired_id, retired in self._ledger.retired.items():
-            if retired.former.executor_id == executor_id:
+            if retired.former_record.executor_id == executor_id:
                 self._absences.pop(retired_id, None)
 
     # -- Releasing and quarantining offered resources ---------------------------------------------
 
-    def clean(self, pool: AgentPool, log_lines: list[str], now: float) -> list[Json]:
+    def cleanup_operations(self, pool: AgentPool, log_lines: list[str], now: float) -> list[Json]:
         """Return the DESTROY and UNRESERVE operations for a pool, and update the quarantine.
 
         This also drops the records of the resources that are gone from the agent.
         """
         index = self._ledger.index
-        follow_domain(self._ledger, pool)
+        record_fault_domain(self._ledger, pool)
         cleanup = _Cleanup(pool, log_lines, now)
         for resource_id, resources in pool.reserved.items():
-            if resource_id in index.holders or resource_id in index.targets:
+            if (
+                resource_id in index.instance_by_resource
+                or resource_id in index.move_by_target_resource
+            ):
                 continue  # an instance has it, or is moving to it
-            retired_id = index.left.get(resource_id)
+            retired_id = index.retired_by_resource.get(resource_id)
             if retired_id is not None:
                 self._clean_retired(cleanup, retired_id, resource_id)
                 continue
             for resource in resources:
                 self._clean_unrecorded(cleanup, resource_id, resource)
-        self._forget(pool, cleanup.still_present, now)
+        self._forget_gone_resources(pool, cleanup.still_present, now)
         # These timers start last, because the check above stops the timer of all that is offered.
         self._absences |= cleanup.new_absences
         if not cleanup.unreserve:
@@ -178,10 +181,12 @@ class UnexpectedResources:
     def _clean_retired(self, cleanup: _Cleanup, retired_id: str, resource_id: str) -> None:
         """Release the resources with one id of a retired reservation, except kept volumes."""
         pool, now = cleanup.pool, cleanup.now
-        self._follow(retired_id, pool)
+        self._update_retired_location(retired_id, pool)
         retired = self._ledger.retired[retired_id]
         reservation = retired.reservation
-        if reservation.agent_id == pool.agent_id and awaits_unmount(self._ledger, retired.former):
+        if reservation.agent_id == pool.agent_id and awaits_unmount(
+            self._ledger, retired.former_record
+        ):
             # Only an offer of the complete reservation proves that the container has unmounted its
             # external volumes. So all parts stay reserved until then.
             return
@@ -189,14 +194,16 @@ class UnexpectedResources:
         # repetition, so the guard's key includes the id of the retired record.
         guard_key = f"{resource_id} {retired_id}"
         for resource in pool.reserved[resource_id]:
-            if volume_id := self._ordered(resource, None):
+            if volume_id := self._volume_to_destroy(resource, None):
                 self._destroy(cleanup, volume_id, resource_id, resource, retired)
             elif resource.persistence_id is not None:
                 continue  # a volume without a destroy intent
-            elif self.releases.try_release(pool.agent_id, guard_key, resource, reservation, now):
+            elif self.release_guard.try_release(
+                pool.agent_id, guard_key, resource, reservation, now
+            ):
                 cleanup.unreserve.append(resource.raw)
 
-    def _follow(self, retired_id: str, pool: AgentPool) -> None:
+    def _update_retired_location(self, retired_id: str, pool: AgentPool) -> None:
         """Store the current agent id, region and zone of an offered retired reservation.
 
         The old agent id stays while a task may write to an external volume. If the task were
@@ -204,17 +211,17 @@ class UnexpectedResources:
         """
         retired = self._ledger.retired[retired_id]
         updated = replace(retired.reservation, region=pool.region, zone=pool.zone)
-        if updated.agent_id != pool.agent_id and not may_write(self._ledger, retired.former):
+        if updated.agent_id != pool.agent_id and not may_write(self._ledger, retired.former_record):
             updated = replace(updated, agent_id=pool.agent_id)
         if updated != retired.reservation:
-            pod = replace(retired.former, reservation=updated)
-            self._ledger.put_retired(replace(retired, former=pod))
+            pod = replace(retired.former_record, reservation=updated)
+            self._ledger.put_retired(replace(retired, former_record=pod))
 
     def _clean_unrecorded(self, cleanup: _Cleanup, resource_id: str, resource: Resource) -> None:
         """Quarantine a resource that is in no record, or release it if an intent names it."""
         pool, now = cleanup.pool, cleanup.now
         owner = self._foreign_owner(resource)
-        if volume_id := self._ordered(resource, owner):
+        if volume_id := self._volume_to_destroy(resource, owner):
             self._destroy(cleanup, volume_id, resource_id, resource, retired=None)
             return
         name = _quarantine_name(pool, resource)
@@ -222,7 +229,7 @@ class UnexpectedResources:
             # The quarantine keeps the entry until later offers confirm that the resource is gone.
             self._quarantine(pool, name, resource, owner, now)
             self._unreserve_quarantined(cleanup, name, resource_id, resource)
-        elif not is_anothers(self._ledger, resource):
+        elif not belongs_to_another_service(self._ledger, resource):
             cleanup.still_present.add(name)
             if self._quarantine(pool, name, resource, owner, now):
                 why = "no record knows it" if owner is None else f"it belongs to {owner}"
@@ -238,7 +245,7 @@ class UnexpectedResources:
         pool, now = cleanup.pool, cleanup.now
         # Several resources of one pool can have the same name. They are released together.
         if name not in cleanup.unreserved_names:
-            if not self.releases.try_release(pool.agent_id, resource_id, resource, None, now):
+            if not self.release_guard.try_release(pool.agent_id, resource_id, resource, None, now):
                 cleanup.still_present.add(name)
                 return
             cleanup.unreserved_names.add(name)
@@ -253,14 +260,14 @@ class UnexpectedResources:
         service = self._ledger.service.name
         return foreign_owner(resource.labels, service, self._ledger.framework.all)
 
-    def _ordered(self, resource: Resource, owner: str | None) -> str | None:
+    def _volume_to_destroy(self, resource: Resource, owner: str | None) -> str | None:
         """Return the persistence id if the resource is a volume with an intent, else None."""
         volume_id = resource.persistence_id
         return volume_id if volume_id and self._has_intent(volume_id, owner) else None
 
     def _has_intent(self, name: str, owner: str | None) -> bool:
         """Return whether an intent has this name and this foreign owner (None for our own)."""
-        intent = self._ledger.intents.get(name)
+        intent = self._ledger.destroy_intents.get(name)
         return intent is not None and intent.owner == owner
 
     def _quarantine(
@@ -284,7 +291,9 @@ class UnexpectedResources:
         """Destroy the volume and unreserve its disk, unless that would repeat a recent DESTROY."""
         pool, now = cleanup.pool, cleanup.now
         reservation = retired.reservation if retired is not None else None
-        if not self.releases.try_release(pool.agent_id, resource_id, resource, reservation, now):
+        if not self.release_guard.try_release(
+            pool.agent_id, resource_id, resource, reservation, now
+        ):
             cleanup.still_present.add(volume_id)
             return
         self._record_destroy(volume_id, pool, is_retired=retired is not None)
@@ -310,13 +319,15 @@ class UnexpectedResources:
         key = ledger.keys.known.get(volume_id)
         if key is None or key.service != ledger.service.name:
             return
-        ledger.put_intent(replace(ledger.intents[volume_id], sent_to=(pool.agent_id, pool.role)))
+        ledger.put_intent(
+            replace(ledger.destroy_intents[volume_id], sent_to=(pool.agent_id, pool.role))
+        )
         if not is_retired:
             self._watch(pool.key, volume_id)
 
     # -- Forgetting the resources that are gone ---------------------------------------------------
 
-    def _forget(self, pool: AgentPool, still_present: set[str], now: float) -> None:
+    def _forget_gone_resources(self, pool: AgentPool, still_present: set[str], now: float) -> None:
         """Drop the entries, records and intents of all that the pool has lacked for long enough."""
         watched = self._watched.get(pool.key, {})
         for name in list(watched):
@@ -325,9 +336,9 @@ class UnexpectedResources:
             if self._update_absence(name, name in still_present, pool, now, seconds):
                 del watched[name]
                 self.quarantined.pop(name, None)
-                if name in self._ledger.intents:
+                if name in self._ledger.destroy_intents:
                     self._drop_intent(name)
-        for retired_id in self._ledger.index.left_on(pool.agent_id):
+        for retired_id in self._ledger.index.retired_on_agent(pool.agent_id):
             self._drop_retired_if_gone(self._ledger.retired[retired_id], pool, now)
 
     def _drop_retired_if_gone(self, retired: Retired, pool: AgentPool, now: float) -> None:
@@ -340,9 +351,9 @@ class UnexpectedResources:
 
         if role_for(ledger.service, reservation.pre_reserved_role) != pool.role:
             return
-        if not all(volume.id in ledger.intents for volume in reservation.volumes):
+        if not all(volume.id in ledger.destroy_intents for volume in reservation.volumes):
             return
-        if not all(task.dead for task in retired.tasks) or may_write(ledger, retired.former):
+        if not all(task.dead for task in retired.tasks) or may_write(ledger, retired.former_record):
             return
         is_offered = not pool.reserved.keys().isdisjoint(reservation.resource_ids)
         if self._update_absence(retired.id, is_offered, pool, now, self._required_absence(retired)):
@@ -353,8 +364,8 @@ class UnexpectedResources:
 
     def _drop_intent(self, name: str) -> None:
         """Drop the intent. Delete the volume's encryption key only if a DESTROY was really sent."""
-        if self._ledger.intents[name].sent_to is not None:
-            self._ledger.key_orders.append(DropKey(name))
+        if self._ledger.destroy_intents[name].sent_to is not None:
+            self._ledger.key_effects.append(DropKey(name))
         self._ledger.drop_intent(name)
 
     def _needs_half_copy_wait(self, retired: Retired) -> bool:
@@ -363,14 +374,14 @@ class UnexpectedResources:
 
     def _required_absence(self, retired: Retired) -> float:
         """Return for how many seconds the offers must lack a retired reservation."""
-        pod = retired.former
+        pod = retired.former_record
         if self._needs_half_copy_wait(retired):
             return HALF_COPY_SECONDS
         if any(task.unmounting for task in retired.tasks):
             return UNMOUNT_SECONDS  # the executor's resources are offered only after the unmount
         if retired.tasks and self._ledger.spec_of(pod).external_volumes:
             return LONG_ABSENCE_SECONDS  # the unmount of a fenced volume is untracked, but is slow
-        has_replicated_volumes = bool(pod.mounted)
+        has_replicated_volumes = bool(pod.mounted_replicated_ids)
         if has_replicated_volumes and pod.executor_id not in self._exited_executors:
             return LONG_ABSENCE_SECONDS
         all_destroyed = all(volume.id in self._destroyed for volume in retired.reservation.volumes)
@@ -390,9 +401,9 @@ class UnexpectedResources:
         del self._absences[name]
         return True
 
-    def looks_again(self, now: float) -> bool:
+    def needs_offers(self, now: float) -> bool:
         """Return whether offers are needed now, to confirm an absence or to repeat a release."""
-        if self.releases.needs_offers(now):
+        if self.release_guard.needs_offers(now):
             return True
         return any(
             absence.recheck_after <= now - absence.since < absence.recheck_after + RECHECK_SECONDS
@@ -401,13 +412,13 @@ class UnexpectedResources:
 
     # -- Finding volumes that show outdated records -----------------------------------------------
 
-    def unrecorded(self, pools: Iterable[AgentPool]) -> dict[str, UnknownResource]:
+    def find_unrecorded_volumes(self, pools: Iterable[AgentPool]) -> dict[str, UnrecordedResource]:
         """Return, by instance, a volume that the service made for it and that the records lack.
 
         The records are then older than the volume, which may have the instance's newest data. The
         volume is in the quarantine, or in the pools.
         """
-        result: dict[str, UnknownResource] = {}
+        result: dict[str, UnrecordedResource] = {}
         for entry in self.quarantined.values():
             if entry.kind == "volume" and entry.owner is None:
                 result |= self._blocked_instance(entry.id, entry.labels, entry.hostname)
@@ -423,28 +434,29 @@ class UnexpectedResources:
 
     def _blocked_instance(
         self, volume_id: str, labels: Mapping[str, str], hostname: str
-    ) -> dict[str, UnknownResource]:
+    ) -> dict[str, UnrecordedResource]:
         """Return the instance that a volume without a record blocks, with the reason, or nothing.
 
         A volume that the service gave up on purpose blocks nothing. Nor does a volume of release
         0.1.0, which lacks the label `reservation`: that release did not store what it gave up.
         """
-        if POD not in labels or RESERVATION not in labels:
+        if POD_LABEL not in labels or RESERVATION_LABEL not in labels:
             return {}
         if labels.get(RESOURCE_ID) in self._ledger.given_up:
             return {}
-        name = labels[POD]
+        name = labels[POD_LABEL]
         reason = (
             f"no record knows volume {volume_id} of {name}: the records are older than it,"
-            f" and it may have the newest data. To use it, {WAY_BACK}. To start the instance"
+            f" and it may have the newest data. To use it, {OUTDATED_RECORDS_ADVICE}. To start"
+            " the instance"
             f" WITHOUT that data, type `holdfast volumes forget {volume_id}`"
         )
-        return {name: UnknownResource(hostname, reason)}
+        return {name: UnrecordedResource(hostname, reason)}
 
 
-def is_anothers(stored: StoredService, resource: Resource) -> bool:
+def belongs_to_another_service(stored: StoredService, resource: Resource) -> bool:
     """Return whether the resource belongs to another service or framework in a shared role."""
-    return resource.labels.get(SERVICE) != stored.service.name and shares_its_role(stored)
+    return resource.labels.get(SERVICE_LABEL) != stored.service.name and shares_its_role(stored)
 
 
 def quarantine_entry(

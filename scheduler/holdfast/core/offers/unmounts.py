@@ -7,7 +7,7 @@ after the executor has exited (slave.cpp, `executorTerminated`). There are two p
 - The master's FAILURE event for the executor. The master sends it only once.
 - An offer of the executor's resources. A scheduler also sees this proof after its own restart.
 
-`Task.mount` stores the state: HELD while the proof is missing, OVERDUE after UNMOUNT_SECONDS,
+`Task.mount_state` stores the state: HELD while the proof is missing, OVERDUE after UNMOUNT_SECONDS,
 FAILED if the agent could not destroy the container, and None after the proof. RELEASED means that
 the proof came before the task's terminal status update.
 
@@ -19,12 +19,12 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 
 from holdfast.core.events import AgentFailed
-from holdfast.core.placement.evaluate import has_volumes, missing_parts
-from holdfast.core.placement.pool import AgentPool, pools
+from holdfast.core.placement.evaluate import are_all_volumes_offered, missing_parts
+from holdfast.core.placement.pool import AgentPool, group_into_pools
+from holdfast.core.records.external_writers import awaits_unmount, has_external_volumes
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired
-from holdfast.core.records.task_records import Mount, Task
-from holdfast.core.records.writers import awaits_unmount, has_external_volumes
+from holdfast.core.records.task_records import MountState, Task
 from holdfast.core.tasks.status import ended_by_agent
 from holdfast.mesos.messages import Offer, TaskState
 
@@ -32,8 +32,8 @@ UNMOUNT_SECONDS = 120.0
 """How long a subscribed scheduler waits for a proof before it asks the operator."""
 
 
-class Unmounts:
-    """The tracker that keeps `Task.mount` up to date in the records of one service."""
+class UnmountTracker:
+    """The tracker that keeps `Task.mount_state` up to date in the records of one service."""
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
@@ -43,14 +43,14 @@ class Unmounts:
         self._candidates: dict[str, None] = {}
         """An ordered set of the instances that may wait for a proof, in any of their records."""
 
-    def executor_exited(self, event: AgentFailed) -> None:
+    def on_executor_exited(self, event: AgentFailed) -> None:
         """Record from a FAILURE event whether the agent has destroyed the executor's container."""
         if event.destroyed is None or not has_external_volumes(self._ledger):
             return
         ledger, index = self._ledger, self._ledger.index
         records: list[Pod | Retired] = []
-        records += [ledger.pods[name] for name in index.on_agent(event.agent_id)]
-        records += [ledger.retired[id_] for id_ in index.left_on(event.agent_id)]
+        records += [ledger.pods[name] for name in index.instances_on_agent(event.agent_id)]
+        records += [ledger.retired[id_] for id_ in index.retired_on_agent(event.agent_id)]
         for record in records:
             pod = _pod_of(record)
             if pod.executor_id != event.executor_id or not pod.tasks:
@@ -59,7 +59,9 @@ class Unmounts:
                 tasks = [_after_executor_exit(task, event.destroyed) for task in pod.tasks]
                 self._store_tasks(record, tasks)
 
-    def look(self, offers: Collection[Offer], subscribed: float | None, now: float) -> None:
+    def update_from_offers(
+        self, offers: Collection[Offer], subscribed_at: float | None, now: float
+    ) -> None:
         """Record the unmounts that the offers prove, and mark the overdue ones.
 
         `subscribed_at` is None while the scheduler is not subscribed. Nothing becomes overdue then.
@@ -67,24 +69,30 @@ class Unmounts:
         records = list(self._records_awaiting_proof())
         if not records:
             return
-        offered_pools = pools(offers).values()
+        offered_pools = group_into_pools(offers).values()
         for record in records:
             pod = _pod_of(record)
             ended_at = max(task.since for task in pod.tasks)
             if any(_proves_container_gone(pod, pool) for pool in offered_pools):
                 mount = None
-            elif subscribed is not None and now >= max(ended_at, subscribed) + UNMOUNT_SECONDS:
-                mount = Mount.OVERDUE
+            elif (
+                subscribed_at is not None and now >= max(ended_at, subscribed_at) + UNMOUNT_SECONDS
+            ):
+                mount = MountState.OVERDUE
             else:
                 continue
-            tasks = [replace(task, mount=mount) if task.unmounting else task for task in pod.tasks]
+            tasks = [
+                replace(task, mount_state=mount) if task.unmounting else task for task in pod.tasks
+            ]
             self._store_tasks(record, tasks)
 
-    def needs(self, overdue_too: bool) -> Iterator[str]:
+    def offer_needs(self, overdue_too: bool) -> Iterator[str]:
         """Yield a reason to revive offers for each task whose unmount is not proven yet."""
         for record in self._records_awaiting_proof():
             for task in record.tasks:
-                if task.mount is Mount.HELD or (overdue_too and task.mount is Mount.OVERDUE):
+                if task.mount_state is MountState.HELD or (
+                    overdue_too and task.mount_state is MountState.OVERDUE
+                ):
                     yield f"the container of {task.id} is gone"
 
     def _records_awaiting_proof(self) -> Iterator[Pod | Retired]:
@@ -98,7 +106,7 @@ class Unmounts:
         self._changed_names.clear()
         for name in list(self._candidates):
             records: list[Pod | Retired] = []
-            records += [ledger.retired[id_] for id_ in ledger.index.left_by(name)]
+            records += [ledger.retired[id_] for id_ in ledger.index.retired_of(name)]
             if name in ledger.pods:
                 records.append(ledger.pods[name])
             awaiting = [record for record in records if self._awaits_proof(record)]
@@ -115,7 +123,7 @@ class Unmounts:
             return
         pod = replace(_pod_of(record), tasks=tuple(tasks))
         if isinstance(record, Retired):
-            self._ledger.put_retired(replace(record, former=pod))
+            self._ledger.put_retired(replace(record, former_record=pod))
         else:
             self._ledger.put_pod(pod)
 
@@ -130,27 +138,27 @@ def _proves_container_gone(pod: Pod, pool: AgentPool) -> bool:
     reservation = pod.reservation
     if reservation is None or reservation.agent_id != pool.agent_id:
         return False
-    offered = pool.seen(reservation)
+    offered = pool.offered_parts(reservation)
     if reservation.volumes:
-        return has_volumes(reservation, offered)
-    complete_reservation = reservation.settled()
+        return are_all_volumes_offered(reservation, offered)
+    complete_reservation = reservation.with_all_existing()
     return not missing_parts(complete_reservation, offered)
 
 
 def _after_executor_exit(task: Task, is_container_destroyed: bool) -> Task:
     """Return the task after the FAILURE event, which may precede its terminal status update."""
     is_already_resolved = task.dead and not task.unmounting
-    if task.mount is Mount.FAILED or is_already_resolved:
+    if task.mount_state is MountState.FAILED or is_already_resolved:
         return task
     if is_container_destroyed:
-        return replace(task, mount=None if task.dead else Mount.RELEASED)
+        return replace(task, mount_state=None if task.dead else MountState.RELEASED)
     # The event has no exit status. That is so if the container could not be destroyed, but also
     # after a failed launch. If the launch may have failed, the agent's status update decides.
     if task.state is TaskState.STAGING or ended_by_agent(task):
         return task
-    return replace(task, mount=Mount.FAILED)
+    return replace(task, mount_state=MountState.FAILED)
 
 
 def _pod_of(record: Pod | Retired) -> Pod:
     """Return the instance's record. A `Retired` has it as it was when the instance left."""
-    return record.former if isinstance(record, Retired) else record
+    return record.former_record if isinstance(record, Retired) else record

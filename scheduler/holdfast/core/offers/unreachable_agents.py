@@ -19,21 +19,21 @@ from dataclasses import replace
 
 from immutables import Map
 
-from holdfast.core.disruption.advice import WAYS_OUT
+from holdfast.core.disruption.advice import RECOVER_HINT
 from holdfast.core.offers.batch import OfferBatch
 from holdfast.core.outbox import Outbox
 from holdfast.core.placement.owner import RESOURCE_ID
-from holdfast.core.placement.pool import AgentPool, pools
+from holdfast.core.placement.pool import AgentPool, group_into_pools
 from holdfast.core.records.causes import BACK_AS_ANOTHER
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.reservations import Reservation
-from holdfast.core.records.task_records import UNCERTAIN
+from holdfast.core.records.task_records import UNCERTAIN_STATES
 from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.volumes.duplicate import is_same_host
 from holdfast.mesos.messages import Offer, TaskState, TaskStatus
 
-UNREACHABLE_STATES = UNCERTAIN | {TaskState.GONE_BY_OPERATOR}
+UNREACHABLE_STATES = UNCERTAIN_STATES | {TaskState.GONE_BY_OPERATOR}
 """The task states that mean that the master cannot reach the agent: UNREACHABLE, LOST, UNKNOWN and
 GONE_BY_OPERATOR."""
 
@@ -41,23 +41,23 @@ GONE_BY_OPERATOR."""
 class UnreachableAgents:
     """The reachability of agents, as status updates, FAILURE events and offers show it."""
 
-    def __init__(self, ledger: Ledger, reconciler: Reconciler, out: Outbox) -> None:
+    def __init__(self, ledger: Ledger, reconciler: Reconciler, outbox: Outbox) -> None:
         self._ledger = ledger
         self._reconciler = reconciler
         """Reconciles tasks, and knows which of them get no answer."""
-        self._outbox = out
+        self._outbox = outbox
         """Collects the log lines."""
-        self.away: Map[str, float] = Map()
+        self.unreachable_since: Map[str, float] = Map()
         """Since when each unreachable or silent agent has been so, by agent id."""
-        self.silent: frozenset[str] = frozenset()
+        self.silent_ids: frozenset[str] = frozenset()
         """The ids of the silent agents."""
-        self.back: Map[str, str] = Map()
+        self.new_agent_ids: Map[str, str] = Map()
         """By unreachable instance, the new agent id under which its host makes offers that lack the
         instance's reservation."""
-        self.left: Map[str, float] = Map()
+        self.lost_hosts: Map[str, float] = Map()
         """When Mesos lost each host that had made offers, by hostname. The service may have nothing
         on such a host."""
-        self.last_offer = -math.inf
+        self.last_offer_at = -math.inf
         """When the last offer of any agent arrived."""
         self._hostnames: dict[str, str] = {}
         """The hostname of each agent that has made an offer, by agent id."""
@@ -66,38 +66,38 @@ class UnreachableAgents:
 
     # -- Which agents are reachable ---------------------------------------------------------------
 
-    def heard(self, status: TaskStatus, now: float) -> None:
+    def on_status_update(self, status: TaskStatus, now: float) -> None:
         """Conclude from the state of a task whether its agent is reachable."""
         if not status.agent_id:
             return
         if status.state in UNREACHABLE_STATES:
-            self.lost(status.agent_id, now)
+            self.mark_unreachable(status.agent_id, now)
         else:
             self._mark_reachable(status.agent_id, now)
 
-    def offered(self, offers: OfferBatch, now: float) -> None:
+    def on_offers(self, offers: OfferBatch, now: float) -> None:
         """Record that the agents of these offers are reachable."""
         hostname_by_agent = offers.hostnames
-        self.last_offer = now
+        self.last_offer_at = now
         self._hostnames.update(hostname_by_agent)
         self._offered_at.update(dict.fromkeys(hostname_by_agent, now))
         # There can be thousands of offers, so each loop runs only if it can have an effect.
-        if self.away:
+        if self.unreachable_since:
             for agent_id in hostname_by_agent:
                 self._mark_reachable(agent_id, now)
-        if self.left:
+        if self.lost_hosts:
             for hostname in set(hostname_by_agent.values()):
-                if hostname in self.left:
-                    self.left = self.left.delete(hostname)
+                if hostname in self.lost_hosts:
+                    self.lost_hosts = self.lost_hosts.delete(hostname)
 
-    def failed(self, agent_id: str, now: float) -> None:
+    def on_agent_failed(self, agent_id: str, now: float) -> None:
         """Handle the FAILURE event by which Mesos reports a lost agent."""
-        self.lost(agent_id, now)
+        self.mark_unreachable(agent_id, now)
         self._offered_at.pop(agent_id, None)
         hostname = self._hostnames.pop(agent_id, None)
         if hostname is not None:
-            self.left = self.left.set(hostname, now)
-        for name, new_agent_id in list(self.back.items()):
+            self.lost_hosts = self.lost_hosts.set(hostname, now)
+        for name, new_agent_id in list(self.new_agent_ids.items()):
             if new_agent_id == agent_id:
                 self._set_new_agent_id(name, None)
 
@@ -105,54 +105,54 @@ class UnreachableAgents:
         """Return whether the agent has made an offer since that time."""
         return self._offered_at.get(agent_id, -math.inf) >= since
 
-    def lost(self, agent_id: str, now: float) -> None:
+    def mark_unreachable(self, agent_id: str, now: float) -> None:
         """Record that the agent is unreachable. An earlier time of that is kept."""
-        if agent_id not in self.away:
-            self.away = self.away.set(agent_id, now)
+        if agent_id not in self.unreachable_since:
+            self.unreachable_since = self.unreachable_since.set(agent_id, now)
 
     def _mark_reachable(self, agent_id: str, now: float) -> None:
         """Record that the agent is back, and reconcile its tasks whose state is uncertain.
 
         Mesos sends no update by itself for a task that never reached the agent.
         """
-        if agent_id not in self.away:
+        if agent_id not in self.unreachable_since:
             return
-        self.away = self.away.delete(agent_id)
-        for name in self._ledger.index.on_agent(agent_id):
+        self.unreachable_since = self.unreachable_since.delete(agent_id)
+        for name in self._ledger.index.instances_on_agent(agent_id):
             for task in self._ledger.pods[name].tasks:
                 if task.uncertain:
                     self._reconciler.ask(task.id, now)
 
     # -- Silent agents ----------------------------------------------------------------------------
 
-    def look(self, offers: Collection[Offer], now: float) -> None:
+    def check_silent_agents(self, offers: Collection[Offer], now: float) -> None:
         """Find the silent agents, and mark their tasks as LOST where the offers prove the end."""
         self._update_silent_ids(now)
         self._forget_resolved_instances()
-        for agent_id in self.silent:
-            self.lost(agent_id, now)
-        if not self.silent or not offers:
+        for agent_id in self.silent_ids:
+            self.mark_unreachable(agent_id, now)
+        if not self.silent_ids or not offers:
             return
         for name, agent_ids in self._find_unused_volumes(offers, now).items():
             if len(agent_ids) > 1:
                 continue  # one of these agents has only a copy of the volumes
-            pod, log_line = _lost(self._ledger.pods[name], agent_ids[0], now)
+            pod, log_line = _with_tasks_lost(self._ledger.pods[name], agent_ids[0], now)
             self._ledger.put_pod(pod)
             self._outbox.log(log_line)
 
     def _update_silent_ids(self, now: float) -> None:
         silent_ids = frozenset(self._find_silent_ids(now))
-        if silent_ids == self.silent:
+        if silent_ids == self.silent_ids:
             return
-        self.silent = silent_ids
+        self.silent_ids = silent_ids
         # An instance may be waiting for the end of a task on its retired reservation. Whether it
         # must wait depends on the silent agents, so the core decides on the instance again.
-        for retired_id in self._ledger.index.alive():
-            self._ledger.changes.look_again(self._ledger.retired[retired_id].pod)
+        for retired_id in self._ledger.index.live_retired():
+            self._ledger.changes.mark_changed(self._ledger.retired[retired_id].pod)
 
     def _find_silent_ids(self, now: float) -> Iterator[str]:
         """Yield the agent id of each live task whose reconciliation gets no answer."""
-        for task_id in self._reconciler.silent(now):
+        for task_id in self._reconciler.silent_tasks(now):
             record_id = self._ledger.owner_of(task_id) or ""
             record: Pod | Retired | None = self._ledger.pods.get(record_id)
             if record is None:
@@ -165,8 +165,8 @@ class UnreachableAgents:
     def _find_unused_volumes(self, offers: Collection[Offer], now: float) -> dict[str, list[str]]:
         """Return, by instance on a silent agent, the other agent ids that offer all its volumes."""
         agent_ids_by_name: dict[str, list[str]] = {}
-        name_by_resource_id = self._ledger.index.holders
-        for pool in pools(offers).values():
+        name_by_resource_id = self._ledger.index.instance_by_resource
+        for pool in group_into_pools(offers).values():
             names = [
                 name_by_resource_id[id_] for id_ in pool.reserved if id_ in name_by_resource_id
             ]
@@ -185,9 +185,9 @@ class UnreachableAgents:
 
     # -- Hosts that return with a new agent id, but without the reservation -----------------------
 
-    def seen(self, offers: Iterable[Offer]) -> None:
+    def detect_new_agent_ids(self, offers: Iterable[Offer]) -> None:
         """Find the unreachable instances whose host has a new agent id but not their resources."""
-        names_with_uncertain_task = self._ledger.index.uncertain
+        names_with_uncertain_task = self._ledger.index.instances_with_uncertain_tasks
         if not names_with_uncertain_task:
             return
         offers_by_host: dict[str, list[Offer]] = {}
@@ -201,9 +201,9 @@ class UnreachableAgents:
             if host_offers and _is_unreachable(pod):
                 self._set_new_agent_id(name, _new_id_without(pod.reservation, host_offers))
 
-    def waits_for(self, name: str) -> str | None:
+    def describe_wait_for_reservation(self, name: str) -> str | None:
         """Return, for operators, the event that such an instance waits for. None for any other."""
-        agent_id = self.back.get(name)
+        agent_id = self.new_agent_ids.get(name)
         pod = self._ledger.pods.get(name)
         if agent_id is None or pod is None or pod.reservation is None:
             return None
@@ -211,22 +211,26 @@ class UnreachableAgents:
         return (
             f"agent {pod.reservation.hostname}, which is back with another id ({agent_id}) but"
             f" without {missing}, offers {missing} again. If the agent has lost its records, that"
-            f" never happens: {WAYS_OUT}"
+            f" never happens: {RECOVER_HINT}"
         )
 
     def _forget_resolved_instances(self) -> None:
         """Forget the new agent ids of the instances that are no longer unreachable."""
-        for name in list(self.back):
+        for name in list(self.new_agent_ids):
             pod = self._ledger.pods.get(name)
             if pod is None or not _is_unreachable(pod):
                 self._set_new_agent_id(name, None)
 
     def _set_new_agent_id(self, name: str, agent_id: str | None) -> None:
         """Set or remove the instance's entry, and make the core decide on the instance again."""
-        if self.back.get(name) == agent_id:
+        if self.new_agent_ids.get(name) == agent_id:
             return
-        self.back = self.back.delete(name) if agent_id is None else self.back.set(name, agent_id)
-        self._ledger.changes.look_again(name)
+        self.new_agent_ids = (
+            self.new_agent_ids.delete(name)
+            if agent_id is None
+            else self.new_agent_ids.set(name, agent_id)
+        )
+        self._ledger.changes.mark_changed(name)
 
 
 def _new_id_without(reservation: Reservation, host_offers: Sequence[Offer]) -> str | None:
@@ -264,7 +268,7 @@ def _is_unreachable(pod: Pod) -> bool:
     return not pod.has_live_tasks and any(task.uncertain for task in pod.tasks)
 
 
-def _lost(pod: Pod, new_agent_id: str, now: float) -> tuple[Pod, str]:
+def _with_tasks_lost(pod: Pod, new_agent_id: str, now: float) -> tuple[Pod, str]:
     """Return the instance with its live tasks marked as LOST, and a line for the log.
 
     Mesos reports the same state when it has seen an agent return with a new id.
@@ -278,7 +282,7 @@ def _lost(pod: Pod, new_agent_id: str, now: float) -> tuple[Pod, str]:
             )
         tasks.append(task)
     # Record that the volumes exist, so that an empty volume never replaces one of them.
-    reservation = pod.reservation.proven()
+    reservation = pod.reservation.after_launch()
     log_line = (
         f"{pod.name}: agent {pod.reservation.hostname} is back with another id ({new_agent_id}) and"
         " offers all its volumes, so nothing uses them; Mesos does not know the former id"

@@ -39,7 +39,7 @@ class VersionedKey:
         """The complete path in svc.yml."""
         return f"pods.{self.pod_type}.{self.name}"
 
-    def needs(self, old_versions: Mapping[str, Version]) -> str:
+    def describe_requirement(self, old_versions: Mapping[str, Version]) -> str:
         """Return a text such as "needs Mesos 1.9.0 or later, but the agent has 1.7.3".
 
         `old_versions` has the versions that are too old, under the keys `master` and `agent`.
@@ -100,7 +100,7 @@ def _task_container_keys(pod: PodSpec) -> Iterator[tuple[str, Feature]]:
 
 
 def keys_too_new(
-    definition: ServiceSpec, master: Version, known: Iterable[ServiceSpec] = ()
+    definition: ServiceSpec, master: Version, accepted_definitions: Iterable[ServiceSpec] = ()
 ) -> tuple[Problem, ...]:
     """Return an error for each key of the definition that the master's version is too old for.
 
@@ -108,11 +108,15 @@ def keys_too_new(
     first, so an old master also rules out a key that only the agents need.
     """
     accepted_keys: set[VersionedKey] = set()
-    for accepted in known:
+    for accepted in accepted_definitions:
         accepted_keys.update(versioned_keys(*accepted.pods))
     old_versions: dict[str, Version] = {Component.MASTER: master}
     return tuple(
-        Problem(_NO_LINE, key.path, f"{key.needs(old_versions)}. Remove the key, or upgrade Mesos")
+        Problem(
+            _NO_LINE,
+            key.path,
+            f"{key.describe_requirement(old_versions)}. Remove the key, or upgrade Mesos",
+        )
         for key in versioned_keys(*definition.pods)
         if key.feature.is_newer_than(master) and key not in accepted_keys
     )
@@ -123,7 +127,12 @@ def keys_without_effect(definition: ServiceSpec, master: Version) -> tuple[Probl
     old_versions: dict[str, Version] = {Component.MASTER: master}
     consequence = "It has no effect, and an instance that you add will not start"
     return tuple(
-        Problem(_NO_LINE, key.path, f"{key.needs(old_versions)}. {consequence}", kind=Kind.WARNING)
+        Problem(
+            _NO_LINE,
+            key.path,
+            f"{key.describe_requirement(old_versions)}. {consequence}",
+            kind=Kind.WARNING,
+        )
         for key in versioned_keys(*definition.pods)
         if key.feature.is_newer_than(master)
     )
@@ -164,10 +173,10 @@ def _is_on_agent(pod: Pod, pool: AgentPool) -> bool:
 
 def _keys_it_ran_with(pod: Pod, definitions: Mapping[str, ServiceSpec]) -> tuple[VersionedKey, ...]:
     """Return the keys of the last launch, and of the definitions to which recovery may return."""
-    definition_ids = {pod.deployed}
+    definition_ids = {pod.deployed_config_id}
     for task in pod.tasks:
         # The definition of the task's last launch, and the last one under which the task worked.
-        definition_ids.update((task.config_id, task.reached))
+        definition_ids.update((task.config_id, task.goal_reached_under))
     specs: list[PodSpec] = []
     for definition_id in definition_ids:
         if definition_id is not None and definition_id in definitions:

@@ -14,7 +14,7 @@ from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from holdfast.core.records.index import Peers, Place, values_at
+from holdfast.core.records.index import AgentLocation, PeerLocations, placement_values
 from holdfast.mesos.scalars import scalar_text
 from holdfast.service.model import Constraint, Operator
 from holdfast.service.patterns import PatternError, matches
@@ -36,7 +36,7 @@ class Refusal:
         return f"{self.rule}: {self.detail}"
 
 
-def rule_of(refusal: str) -> str:
+def rule_of_refusal(refusal: str) -> str:
     """Return the rule in the string form of a `Refusal`.
 
     Callers may compare the result with a constant, because rules are codes and are never reworded.
@@ -45,12 +45,12 @@ def rule_of(refusal: str) -> str:
 
 
 def first_refusal(
-    constraints: Iterable[Constraint], candidate: Place, peers: Peers
+    constraints: Iterable[Constraint], candidate: AgentLocation, peers: PeerLocations
 ) -> Refusal | None:
     """Return the refusal of the first constraint that forbids the agent. None if all allow it."""
     for constraint in constraints:
         try:
-            why = _why_forbidden(constraint, values_at(candidate, constraint.field), peers)
+            why = _why_forbidden(constraint, placement_values(candidate, constraint.field), peers)
         except PatternError as error:
             # An earlier release of Holdfast accepted more patterns, and may have stored this one.
             why = f"{constraint.parameter} cannot be used: {error}; change it in svc.yml"
@@ -64,7 +64,9 @@ def spread_rules(constraints: Iterable[Constraint]) -> list[Constraint]:
     return [constraint for constraint in constraints if constraint.operator is Operator.SPREAD]
 
 
-def crowding(rules: Iterable[Constraint], agent: Place, peers: Peers) -> tuple[float, ...]:
+def crowding(
+    rules: Iterable[Constraint], agent: AgentLocation, peers: PeerLocations
+) -> tuple[float, ...]:
     """Return, for each SPREAD rule, how many peers share the agent's value of the rule's field.
 
     The agent with the lowest result is preferred. With `@zone:SPREAD`, an agent in a zone with two
@@ -72,12 +74,16 @@ def crowding(rules: Iterable[Constraint], agent: Place, peers: Peers) -> tuple[f
     """
     result = []
     for rule in rules:
-        peer_counts = (peers.counts(rule.field)[value] for value in values_at(agent, rule.field))
+        peer_counts = (
+            peers.count_by_value(rule.field)[value] for value in placement_values(agent, rule.field)
+        )
         result.append(max(peer_counts, default=math.inf))
     return tuple(result)
 
 
-def _why_forbidden(constraint: Constraint, values: tuple[str, ...], peers: Peers) -> str | None:
+def _why_forbidden(
+    constraint: Constraint, values: tuple[str, ...], peers: PeerLocations
+) -> str | None:
     """Return why the constraint forbids an agent with these values of the field, or None.
 
     With several values, one of them must be the required value, and none may be an excluded value.
@@ -103,7 +109,7 @@ def _why_forbidden(constraint: Constraint, values: tuple[str, ...], peers: Peers
             return f"{agent_has}, not {parameter}"
 
     # The remaining operators depend on where the peers are.
-    peer_counts = peers.counts(field)
+    peer_counts = peers.count_by_value(field)
     match constraint.operator:
         case Operator.CLUSTER:  # Without a parameter, the first instance chooses the value.
             if not peer_counts or peer_counts.keys() & values:

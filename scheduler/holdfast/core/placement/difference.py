@@ -17,9 +17,9 @@ from typing import Any
 
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.disks import choose_disks
-from holdfast.core.placement.owner import Owner
-from holdfast.core.placement.pool import AgentPool, Free, PoolKey
-from holdfast.core.records.reservations import Reservation, Seen, Volume
+from holdfast.core.placement.owner import ReservationOwner
+from holdfast.core.placement.pool import AgentPool, FreeResources, PoolKey
+from holdfast.core.records.reservations import ExistingResources, Reservation, Volume
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Resource
 from holdfast.service.model import PodSpec, VolumeSpec
@@ -43,7 +43,7 @@ class ReservedResources:
     volumes: tuple[Json, ...]
     """One message for each persistent volume."""
 
-    def share(
+    def portion(
         self, cpus: float, memory_mb: float, gpus: float = 0.0, ports: Collection[int] = ()
     ) -> list[Json]:
         """Return the messages for a part of the resources, such as one task's, without volumes.
@@ -66,11 +66,11 @@ class Placement:
     The caller sends UNRESERVE, RESERVE and CREATE in this order, and then the launch.
     """
 
-    pool: PoolKey
+    pool_key: PoolKey
     """The agent and the role whose offers must be accepted."""
     reservation: Reservation
     """The record to store for the instance."""
-    holding: ReservedResources
+    resources: ReservedResources
     """The resources that the launch can use after the operations."""
     reserve: Sequence[Json]
     """The resources to RESERVE."""
@@ -81,13 +81,13 @@ class Placement:
 
 
 def compute_placement(
-    owner: Owner,
+    owner: ReservationOwner,
     name: str,
     spec: PodSpec,
     wanted: Reservation,
     pool: AgentPool,
-    free: Free,
-    offered: Seen,
+    free: FreeResources,
+    offered: ExistingResources,
 ) -> Placement | Refusal:
     """Return the operations that give the instance `name` the wanted reservation, or a refusal.
 
@@ -104,10 +104,10 @@ def compute_placement(
     offered_resources = pool.reserved.get(wanted.resource_id, ())
     with_old_key = [part for part in offered_resources if part.new_key != wanted.new_key]
     if with_old_key:
-        offered = pool.seen(wanted, without=with_old_key)
+        offered = pool.offered_parts(wanted, without=with_old_key)
         for part in with_old_key:
             free.add(part)
-    change = _Difference(owner.service.principal, pool, free, wanted, offered, stacks)
+    change = _ReservationChange(owner.service.principal, pool, free, wanted, offered, stacks)
     change.unreserve += [part.raw for part in with_old_key]
 
     resources = change.adjust_resources()
@@ -116,7 +116,7 @@ def compute_placement(
     volumes_with_messages = change.provide_volumes(spec)
     if isinstance(volumes_with_messages, Refusal):
         return volumes_with_messages
-    pool.leave(free)
+    pool.set_free(free)
 
     # `replace` is slow, and a new instance usually needs none.
     reservation = wanted
@@ -128,9 +128,9 @@ def compute_placement(
     if not is_new:
         reservation = _with_certain_parts(reservation, offered)
     return Placement(
-        pool=pool.key,
+        pool_key=pool.key,
         reservation=reservation,
-        holding=ReservedResources(
+        resources=ReservedResources(
             cpus=resources.get("cpus", {}),
             mem=resources.get("mem", {}),
             gpus=resources.get("gpus"),
@@ -143,7 +143,7 @@ def compute_placement(
     )
 
 
-def _with_certain_parts(reservation: Reservation, offered: Seen) -> Reservation:
+def _with_certain_parts(reservation: Reservation, offered: ExistingResources) -> Reservation:
     """Return the record with the parts that are certain to exist before the operations run.
 
     Mesos may drop an operation, so a later start may only wait for the parts that were offered.
@@ -151,24 +151,24 @@ def _with_certain_parts(reservation: Reservation, offered: Seen) -> Reservation:
     """
     # `confirmed` means that the volumes may hold data. An offered volume may, whoever created it.
     confirmed = reservation.confirmed or bool(offered.volumes)
-    certain_parts = reservation.certain.shared_with(offered)
-    is_incomplete = confirmed and certain_parts != reservation.certain
+    certain_parts = reservation.surely_existing.intersection(offered)
+    is_incomplete = confirmed and certain_parts != reservation.surely_existing
     return replace(reservation, confirmed=confirmed, seen=certain_parts if is_incomplete else None)
 
 
 @dataclass(slots=True)
-class _Difference:
+class _ReservationChange:
     """A collector of the operations that turn the offered parts into the wanted reservation."""
 
     principal: str
     """The principal that creates the volumes."""
     pool: AgentPool
     """The offers of the agent."""
-    free: Free
+    free: FreeResources
     """A copy of the agent's free resources, from which the missing parts are subtracted."""
     wanted: Reservation
     """The reservation that the instance should have."""
-    offered: Seen
+    offered: ExistingResources
     """The parts of the reservation that the agent offers."""
     stacks: Mapping[str, list[Json]]
     """The stack for each `resource_id` of the reservation."""
@@ -245,7 +245,7 @@ class _Difference:
         result: list[tuple[Volume, Json]] = []
         for volume in self.wanted.volumes:
             if volume.resource_id in self.pool.reserved:
-                provided = self.reserved_volume(volume)
+                provided = self._volume_on_reserved_disk(volume)
                 if isinstance(provided, Refusal):
                     return provided
             else:
@@ -266,7 +266,7 @@ class _Difference:
         self.reserve.append(disk_message)
         return volume, self._create_volume(disk_message, volume)
 
-    def reserved_volume(self, volume: Volume) -> tuple[Volume, Json] | Refusal:
+    def _volume_on_reserved_disk(self, volume: Volume) -> tuple[Volume, Json] | Refusal:
         """Return the record and the message of a volume whose reserved disk space is offered.
 
         If the volume exists, it is used as it is. Reserved space beside it comes from a RESERVE
@@ -277,7 +277,7 @@ class _Difference:
         empty_parts = [part for part in parts if part.persistence_id is None]
         if existing:
             self.unreserve += [part.raw for part in empty_parts]
-            return _with_disk(sized(volume, self.pool), existing[0]), existing[0].raw
+            return _with_disk(with_offered_size(volume, self.pool), existing[0]), existing[0].raw
         if not empty_parts:
             others = ", ".join(str(part.persistence_id) for part in parts)
             return Refusal("disk", f"volume {others} already uses the path of volume {volume.id}")
@@ -297,7 +297,7 @@ class _Difference:
         missing_mb = round(volume.size_mb - reserved_mb, 3)
         if missing_mb > 0:
             # Only the root disk can give more space. On another disk, the empty `free` refuses.
-            free = self.free if volume.source is None else Free(self.free.role)
+            free = self.free if volume.source is None else FreeResources(self.free.role)
             refusal = free.take({"disk": missing_mb}, already_held=("disk",))
             if refusal is not None:
                 return refusal
@@ -315,14 +315,14 @@ class _Difference:
 
 
 def stacks_for_offer(
-    owner: Owner, name: str, reservation: Reservation, pool: AgentPool
+    owner: ReservationOwner, name: str, reservation: Reservation, pool: AgentPool
 ) -> dict[str, list[Json]]:
     """Return the stack for each `resource_id` of the instance. An offered disk keeps its own stack.
 
     Mesos adds space to a disk only if the labels are exactly equal, and release 0.1.0 of Holdfast
     gave disks fewer labels.
     """
-    stacks = owner.reservations(name, reservation)
+    stacks = owner.reservation_stacks(name, reservation)
     for volume in reservation.volumes:
         if disk := pool.main_resource(volume.resource_id):
             stacks[volume.resource_id] = disk.raw["reservations"]
@@ -342,7 +342,7 @@ def volume_message(disk_message: Json, volume: Volume, principal: str) -> Json:
     )
 
 
-def sized(volume: Volume, pool: AgentPool) -> Volume:
+def with_offered_size(volume: Volume, pool: AgentPool) -> Volume:
     """Return the volume's record with the size that the agent offers. Mesos may have resized it."""
     for disk in pool.reserved.get(volume.resource_id, ()):
         if disk.persistence_id != volume.id:

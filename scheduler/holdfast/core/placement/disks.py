@@ -10,13 +10,15 @@ All sizes are in MB.
 from collections.abc import Sequence
 
 from holdfast.core.placement.constraints import Refusal
-from holdfast.core.placement.pool import Free
+from holdfast.core.placement.pool import FreeResources
 from holdfast.mesos.messages import Resource
 from holdfast.mesos.scalars import scalar_text
 from holdfast.service.model import VolumeKind, VolumeSpec
 
 
-def choose_disks(volumes: Sequence[VolumeSpec], free: Free) -> list[Resource | None] | Refusal:
+def choose_disks(
+    volumes: Sequence[VolumeSpec], free: FreeResources
+) -> list[Resource | None] | Refusal:
     """Return the disk for each volume, in the order of the volumes, or why a volume does not fit.
 
     None in the list stands for the root disk. The space is subtracted from `free`. After a refusal,
@@ -34,7 +36,7 @@ def choose_disks(volumes: Sequence[VolumeSpec], free: Free) -> list[Resource | N
 
 
 def _take_mount_disks(
-    volumes: Sequence[VolumeSpec], free: Free, chosen: list[Resource | None]
+    volumes: Sequence[VolumeSpec], free: FreeResources, chosen: list[Resource | None]
 ) -> Refusal | None:
     """Take a disk for each MOUNT volume, and put the disk at the volume's position in `chosen`."""
     positions = _positions_of_kind(VolumeKind.MOUNT, volumes)
@@ -49,7 +51,7 @@ def _take_mount_disks(
 
 
 def _take_path_disks(
-    volumes: Sequence[VolumeSpec], free: Free, chosen: list[Resource | None]
+    volumes: Sequence[VolumeSpec], free: FreeResources, chosen: list[Resource | None]
 ) -> Refusal | None:
     """Take space for each PATH volume, and put its disk at the volume's position in `chosen`."""
     positions = _positions_of_kind(VolumeKind.PATH, volumes)
@@ -69,7 +71,7 @@ def _positions_of_kind(kind: VolumeKind, volumes: Sequence[VolumeSpec]) -> list[
     return [position for position, volume in enumerate(volumes) if volume.kind is kind]
 
 
-def _disks_of_kind(kind: VolumeKind, free: Free) -> list[Resource]:
+def _disks_of_kind(kind: VolumeKind, free: FreeResources) -> list[Resource]:
     return [disk for disk in free.disks if disk.source and disk.source.kind == kind.value]
 
 
@@ -110,7 +112,7 @@ def _match_mount_disks(
     return [disk_of_volume[volume_index] for volume_index in range(len(volumes))]
 
 
-def _no_disk_refusal(volume: VolumeSpec, free: Free) -> Refusal:
+def _no_disk_refusal(volume: VolumeSpec, free: FreeResources) -> Refusal:
     """Return a refusal that compares the volume with the free disks of its type."""
     offered = []
     for disk in _disks_of_kind(volume.kind, free):

@@ -25,33 +25,32 @@ from holdfast.core.placement.difference import (
     ReservedResources,
     compute_placement,
     reserved_disk_message,
-    sized,
     stacks_for_offer,
     volume_message,
+    with_offered_size,
 )
 from holdfast.core.placement.disks import choose_disks
-from holdfast.core.placement.guardrails import forbidden_place
-from holdfast.core.placement.owner import ExecutorShare, Owner
-from holdfast.core.placement.pool import AgentPool, Free
-from holdfast.core.placement.ports import OWN_ADDRESS_PORTS as OWN_ADDRESS_PORTS  # for `rebuild`
+from holdfast.core.placement.guardrails import guardrail_refusal
+from holdfast.core.placement.owner import ExecutorShare, ReservationOwner
+from holdfast.core.placement.pool import AgentPool, FreeResources
 from holdfast.core.placement.ports import assign_ports
 from holdfast.core.records.encryption import Encryption
-from holdfast.core.records.index import Peers
-from holdfast.core.records.reservations import Port, Reservation, Seen, Volume
+from holdfast.core.records.index import PeerLocations
+from holdfast.core.records.reservations import ExistingResources, Port, Reservation, Volume
 from holdfast.mesos import operations
 from holdfast.mesos.scalars import scalar_text
 from holdfast.service.model import PodSpec, TaskSpec, VolumeKind, VolumeSpec
 
-NOTHING_OFFERED = Seen(0.0, 0.0, 0.0, frozenset(), frozenset())
+NOTHING_OFFERED = ExistingResources(0.0, 0.0, 0.0, frozenset(), frozenset())
 """The offered parts of a reservation that does not exist yet."""
 
 
-def place(
-    owner: Owner,
+def place_new_instance(
+    owner: ReservationOwner,
     spec: PodSpec,
     name: str,
     pool: AgentPool,
-    peers: Peers,
+    peers: PeerLocations,
     home_region: str | None,
     new_id: Callable[[], str],
     previous_ports: Iterable[Port] = (),
@@ -64,18 +63,18 @@ def place(
     again where they are free.
     """
     refusal = (
-        forbidden_place(owner.guardrails, spec, pool, peers)  # the operator's site policy
+        guardrail_refusal(owner.guardrails, spec, pool, peers)  # the operator's site policy
         or first_refusal(spec.placement, pool, peers)  # the constraints in svc.yml
-        or other_region(spec, pool, owner.guardrails.home(home_region))
+        or region_refusal(spec, pool, owner.guardrails.home(home_region))
     )
     if refusal:
         return refusal
-    free = pool.free(spec.pre_reserved_role)
+    free = pool.copy_of_free(spec.pre_reserved_role)
     reusable = [port for port in previous_ports if not port.on_host or free.has_port(port.number)]
     ports = assign_ports(spec, free, reusable)
     if isinstance(ports, Refusal):
         return ports
-    cpus, memory_mb, gpus = amounts(spec, owner.executor)
+    cpus, memory_mb, gpus = required_amounts(spec, owner.executor)
     wanted = Reservation(
         resource_id=new_id(),
         agent_id=pool.agent_id,
@@ -96,8 +95,8 @@ def place(
     return compute_placement(owner, name, spec, wanted, pool, free, NOTHING_OFFERED)
 
 
-def resume(
-    owner: Owner,
+def place_on_reservation(
+    owner: ReservationOwner,
     spec: PodSpec,
     name: str,
     reservation: Reservation,
@@ -112,11 +111,11 @@ def resume(
     The cpus, memory, gpus and ports become what `spec` asks for, and new volumes are added.
     Existing volumes stay as they are, even if `spec` no longer has them.
     """
-    offered = pool.seen(reservation)
+    offered = pool.offered_parts(reservation)
     missing = missing_parts(reservation, offered)
     if missing and reservation.confirmed:
         return _incomplete_offer_refusal(missing)
-    free = pool.free(reservation.pre_reserved_role)
+    free = pool.copy_of_free(reservation.pre_reserved_role)
     reusable = [
         port
         for port in reservation.ports
@@ -127,7 +126,7 @@ def resume(
         return ports
     existing_paths = {volume.path for volume in reservation.volumes}
     added = [volume for volume in spec.volumes if volume.path not in existing_paths]
-    cpus, memory_mb, gpus = amounts(spec, owner.executor)
+    cpus, memory_mb, gpus = required_amounts(spec, owner.executor)
     wanted = replace(
         reservation,
         agent_id=pool.agent_id,
@@ -145,8 +144,8 @@ def resume(
     return compute_placement(owner, name, spec, wanted, pool, free, offered)
 
 
-def join(
-    owner: Owner,
+def place_in_running_executor(
+    owner: ReservationOwner,
     spec: PodSpec,
     name: str,
     reservation: Reservation,
@@ -167,15 +166,19 @@ def join(
     }
     task_names = {task.name for task in tasks}
     ports = {port.number for port in reservation.ports if port.on_host and port.task in task_names}
-    free = pool.free(reservation.pre_reserved_role)
-    to_reserve = _amounts_to_reserve_again(needed, ports, reservation, pool.seen(reservation), free)
+    free = pool.copy_of_free(reservation.pre_reserved_role)
+    to_reserve = _amounts_to_reserve_again(
+        needed, ports, reservation, pool.offered_parts(reservation), free
+    )
     if isinstance(to_reserve, Refusal):
         return to_reserve
 
-    stacks = owner.reservations(name, reservation)  # the role and the labels, by `resource_id`
+    stacks = owner.reservation_stacks(
+        name, reservation
+    )  # the role and the labels, by `resource_id`
     as_reserved = {"reservations": stacks[reservation.resource_id]}
     free.take(to_reserve)
-    pool.leave(free)
+    pool.set_free(free)
     resources = ReservedResources(
         cpus=operations.scalar("cpus", needed["cpus"]) | as_reserved,
         mem=operations.scalar("mem", needed["mem"]) | as_reserved,
@@ -194,15 +197,15 @@ def _amounts_to_reserve_again(
     needed: Mapping[str, float],
     needed_ports: set[int],
     reservation: Reservation,
-    offered: Seen,
-    free: Free,
+    offered: ExistingResources,
+    free: FreeResources,
 ) -> dict[str, float] | Refusal:
     """Return the amounts that tasks need beyond the offered ones, by resource name, or a refusal.
 
     Only a part that is not certain may be reserved again, because Mesos may have dropped its
     RESERVE. A certain part that the offer lacks may be in use, so the tasks wait for that part.
     """
-    certain = reservation.certain
+    certain = reservation.surely_existing
     to_reserve: dict[str, float] = {}
     missing: list[str] = []
     for kind, unit, offered_amount, uncertain_amount in (
@@ -225,8 +228,8 @@ def _incomplete_offer_refusal(missing: Iterable[str]) -> Refusal:
 
 
 def growth_operations(
-    owner: Owner, spec: PodSpec, name: str, reservation: Reservation, pool: AgentPool
-) -> tuple[list[Json], Free] | Refusal:
+    owner: ReservationOwner, spec: PodSpec, name: str, reservation: Reservation, pool: AgentPool
+) -> tuple[list[Json], FreeResources] | Refusal:
     """Return the RESERVE and GROW_VOLUME operations that give the volumes the sizes in `spec`.
 
     The list is empty if no volume is too small. The second result is the agent's free resources
@@ -234,8 +237,8 @@ def growth_operations(
     can use them only when the agent offers them again in their new size.
     """
     stacks = stacks_for_offer(owner, name, reservation, pool)
-    free = pool.free(reservation.pre_reserved_role)
-    volumes = [sized(volume, pool) for volume in reservation.volumes]
+    free = pool.copy_of_free(reservation.pre_reserved_role)
+    volumes = [with_offered_size(volume, pool) for volume in reservation.volumes]
     result: list[Json] = []
     for volume, growth_mb in _too_small_volumes(spec, volumes):
         parts = pool.reserved[volume.resource_id]
@@ -270,7 +273,7 @@ def _too_small_volumes(spec: PodSpec, volumes: Iterable[Volume]) -> Iterator[tup
             yield volume, growth_mb
 
 
-def _take_space_beside(free: Free, volume: Volume, size_mb: float) -> Refusal | None:
+def _take_space_beside(free: FreeResources, volume: Volume, size_mb: float) -> Refusal | None:
     """Subtract space on the volume's own disk from `free`. Return a refusal if it lacks that."""
     if volume.source is None:  # the root disk
         return free.take({"disk": size_mb}, already_held=("disk",))
@@ -283,8 +286,8 @@ def _take_space_beside(free: Free, volume: Volume, size_mb: float) -> Refusal | 
     return None
 
 
-def lacking(
-    executor: ExecutorShare, spec: PodSpec, reservation: Reservation, free: Free
+def take_room_to_grow(
+    executor: ExecutorShare, spec: PodSpec, reservation: Reservation, free: FreeResources
 ) -> Refusal | None:
     """Subtract from `free` what `spec` needs beyond the reservation. Return None if all is free.
 
@@ -294,7 +297,7 @@ def lacking(
     ports = assign_ports(spec, free, reservation.ports)
     if isinstance(ports, Refusal):
         return ports
-    cpus, memory_mb, gpus = amounts(spec, executor)
+    cpus, memory_mb, gpus = required_amounts(spec, executor)
     reserved = {"cpus": reservation.cpus, "mem": reservation.memory_mb, "gpus": reservation.gpus}
     wanted = {"cpus": cpus, "mem": memory_mb, "gpus": gpus}
     refusal = free.take(
@@ -313,12 +316,12 @@ def lacking(
     return disks if isinstance(disks, Refusal) else None
 
 
-def missing_parts(reservation: Reservation, offered: Seen) -> list[str]:
+def missing_parts(reservation: Reservation, offered: ExistingResources) -> list[str]:
     """Return a description of each certain part that is not offered, such as "port 5432".
 
     An empty list proves that no executor uses the reservation.
     """
-    certain = reservation.certain
+    certain = reservation.surely_existing
     missing = []
     for unit, certain_amount, offered_amount in (
         ("cpus", certain.cpus, offered.cpus),
@@ -336,12 +339,12 @@ def missing_parts(reservation: Reservation, offered: Seen) -> list[str]:
     return missing
 
 
-def has_volumes(reservation: Reservation, offered: Seen) -> bool:
+def are_all_volumes_offered(reservation: Reservation, offered: ExistingResources) -> bool:
     """Return whether all volumes of the reservation are offered, so that nothing uses them."""
     return offered.volumes.issuperset(volume.id for volume in reservation.volumes)
 
 
-def amounts(spec: PodSpec, executor: ExecutorShare) -> tuple[float, float, float]:
+def required_amounts(spec: PodSpec, executor: ExecutorShare) -> tuple[float, float, float]:
     """Return the cpus, the memory in MB and the gpus of one instance, including its executor."""
     resource_sets = spec.reserved_sets
     cpus = _rounded_sum((executor.cpus, *(resources.cpus for resources in resource_sets)))
@@ -355,7 +358,10 @@ def _rounded_sum(values: Iterable[float]) -> float:
 
 
 def _new_volume_records(
-    owner: Owner, spec: PodSpec, volume_specs: Iterable[VolumeSpec], new_id: Callable[[], str]
+    owner: ReservationOwner,
+    spec: PodSpec,
+    volume_specs: Iterable[VolumeSpec],
+    new_id: Callable[[], str],
 ) -> tuple[Volume, ...]:
     """Return the records of volumes that do not exist yet. Their disks are chosen later.
 
@@ -378,7 +384,7 @@ def _new_volume_records(
     return tuple(volumes)
 
 
-def other_region(spec: PodSpec, pool: AgentPool, home_region: str | None) -> Refusal | None:
+def region_refusal(spec: PodSpec, pool: AgentPool, home_region: str | None) -> Refusal | None:
     """Return a refusal if the agent is outside `home_region`, unless a constraint names regions.
 
     A `home_region` of None allows all regions. An agent without a fault domain is always allowed,

@@ -12,7 +12,7 @@ Each check returns None if the policy allows the location.
 from collections.abc import Iterable, Iterator
 
 from holdfast.core.placement.constraints import Refusal
-from holdfast.core.records.index import Peers, Place, values_at
+from holdfast.core.records.index import AgentLocation, PeerLocations, placement_values
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.records.reservations import Reservation, Volume
 from holdfast.service.model import PodSpec
@@ -21,7 +21,7 @@ from holdfast.service.policy.definition import of_stores
 from holdfast.service.policy.guardrails import Guardrails
 
 
-def forbidden_location(
+def location_breach(
     rails: Guardrails, region: str | None, volumes: Iterable[Volume | ReplicatedVolume] = ()
 ) -> Breach | None:
     """Return the breach if data may not go to an agent in the region, or into existing `volumes`.
@@ -29,10 +29,12 @@ def forbidden_location(
     Every location that an instance gets passes this check. If the class lists regions, an agent
     without a region is refused. While the class is unknown, every agent is refused.
     """
-    return forbidden_plain(rails, volumes) or rails.region(region)
+    return encryption_breach(rails, volumes) or rails.region(region)
 
 
-def forbidden_place(rails: Guardrails, spec: PodSpec, agent: Place, peers: Peers) -> Refusal | None:
+def guardrail_refusal(
+    rails: Guardrails, spec: PodSpec, agent: AgentLocation, peers: PeerLocations
+) -> Refusal | None:
     """Return a refusal if an instance of the pod may not begin to keep data on the agent.
 
     `peers` are the locations of the other instances of the pod type.
@@ -40,19 +42,19 @@ def forbidden_place(rails: Guardrails, spec: PodSpec, agent: Place, peers: Peers
     if not rails.applies:
         return None
     breach = (
-        forbidden_location(rails, agent.region)
-        or forbidden_anywhere(rails, spec)
+        location_breach(rails, agent.region)
+        or breach_on_every_agent(rails, spec)
         or _spread_breach(rails, spec, agent, peers)
     )
     return as_refusal(breach) if breach else None
 
 
-def forbidden_reservation(rails: Guardrails, reservation: Reservation) -> Breach | None:
+def reservation_breach(rails: Guardrails, reservation: Reservation) -> Breach | None:
     """Return the breach if data may not go into the existing volumes of the reservation."""
-    return forbidden_location(rails, reservation.region, reservation.volumes)
+    return location_breach(rails, reservation.region, reservation.volumes)
 
 
-def forbidden_plain(
+def encryption_breach(
     rails: Guardrails, volumes: Iterable[Volume | ReplicatedVolume]
 ) -> Breach | None:
     """Return the breach if the class requires encryption, and one of the volumes is unencrypted."""
@@ -67,7 +69,7 @@ def as_refusal(breach: Breach) -> Refusal:
     return Refusal(f"guardrail {breach.rule}", breach.message)
 
 
-def no_new_volumes(rails: Guardrails, spec: PodSpec) -> Breach | None:
+def new_volumes_breach(rails: Guardrails, spec: PodSpec) -> Breach | None:
     """Return the breach if instances of the pod may not get new volumes on any agent.
 
     That is so if the class is unknown, or if the pod asks for storage that the class forbids.
@@ -78,7 +80,7 @@ def no_new_volumes(rails: Guardrails, spec: PodSpec) -> Breach | None:
     return next(storage_breaches, None)
 
 
-def forbidden_anywhere(rails: Guardrails, spec: PodSpec) -> Breach | None:
+def breach_on_every_agent(rails: Guardrails, spec: PodSpec) -> Breach | None:
     """Return the breach if instances of the pod may not get a new reservation on any agent.
 
     Replicated volumes are images in Ceph, and stay there when the instance changes its agent. They
@@ -86,7 +88,7 @@ def forbidden_anywhere(rails: Guardrails, spec: PodSpec) -> Breach | None:
     """
     has_replicated_volumes = spec.data_outlives_agent
     if not has_replicated_volumes:
-        return no_new_volumes(rails, spec)
+        return new_volumes_breach(rails, spec)
     if rails.unknown:
         return rails.unknown
     for breach in of_stores(rails, spec):
@@ -95,7 +97,7 @@ def forbidden_anywhere(rails: Guardrails, spec: PodSpec) -> Breach | None:
     return None
 
 
-def spreads(rails: Guardrails, spec: PodSpec) -> Iterator[tuple[Rule, str, int]]:
+def required_spreads(rails: Guardrails, spec: PodSpec) -> Iterator[tuple[Rule, str, int]]:
     """Yield each rule that spreads the pod's instances, its agent field, and its least count.
 
     For example, `(Rule.MIN_ZONES, "@zone", 2)` requires instances in two zones. These rules apply
@@ -110,11 +112,13 @@ def spreads(rails: Guardrails, spec: PodSpec) -> Iterator[tuple[Rule, str, int]]
             yield rule, field, least_count
 
 
-def _spread_breach(rails: Guardrails, spec: PodSpec, agent: Place, peers: Peers) -> Breach | None:
+def _spread_breach(
+    rails: Guardrails, spec: PodSpec, agent: AgentLocation, peers: PeerLocations
+) -> Breach | None:
     """Return the breach if the peers cover too few hosts or zones, and the agent adds none."""
-    for rule, field, least_count in spreads(rails, spec):
-        covered_values = peers.counts(field)
-        agent_values = values_at(agent, field)
+    for rule, field, least_count in required_spreads(rails, spec):
+        covered_values = peers.count_by_value(field)
+        agent_values = placement_values(agent, field)
         if len(covered_values) >= least_count:
             continue
         if any(value not in covered_values for value in agent_values):

@@ -24,16 +24,16 @@ Json = dict[str, Any]
 RESOURCE_ID = messages.RESOURCE_ID
 """The key under which a parsed resource has its id label, whichever key Mesos has for it."""
 
-FRAMEWORK_ID = "framework_id"
+FRAMEWORK_ID_LABEL = "framework_id"
 """The key of the label with the id that the framework had when it made the reservation."""
 
-SERVICE = "service"
+SERVICE_LABEL = "service"
 """The key of the label with the name of the service."""
 
-POD = "pod"
+POD_LABEL = "pod"
 """The key of the label with the name of the pod instance."""
 
-RESERVATION = "reservation"
+RESERVATION_LABEL = "reservation"
 """The key of a label on a volume's disk. Its value is the id of the instance's other resources."""
 
 MARATHON_GUARD_LABEL = {"marathon_task_id": "none"}
@@ -54,7 +54,7 @@ class ExecutorShare:
     """The executor's memory."""
 
 
-USUAL_SHARE = ExecutorShare()
+DEFAULT_EXECUTOR_SHARE = ExecutorShare()
 """The default resources of an executor, which are the same as in dcos-commons."""
 
 
@@ -67,28 +67,28 @@ def foreign_owner(
     `framework_ids` that the framework has or had. The role and the principal prove nothing, because
     two services with the same name have the same role and principal.
     """
-    framework_id = labels.get(FRAMEWORK_ID) or UNLABELLED
-    if labels.get(SERVICE) == service and framework_id in framework_ids:
+    framework_id = labels.get(FRAMEWORK_ID_LABEL) or UNLABELLED
+    if labels.get(SERVICE_LABEL) == service and framework_id in framework_ids:
         return None
     return framework_id
 
 
 @dataclass(frozen=True, slots=True)
-class Owner:
+class ReservationOwner:
     """The service for which reservations are made, with the settings that apply to all of them."""
 
     service: ServiceSpec
     """The current definition of the service. It gives the name, the role and the principal."""
     framework_id: str
     """The current id of the framework, which new reservations get."""
-    executor: ExecutorShare = USUAL_SHARE
+    executor: ExecutorShare = DEFAULT_EXECUTOR_SHARE
     """The resources that each instance reserves for its executor."""
     disk_labels: Callable[[str], Mapping[str, str]] | None = None
     """Returns additional labels for new disks, given the name of the pod instance."""
     guardrails: Guardrails = field(default_factory=Guardrails, kw_only=True)
     """The rules of the operator's site policy on where the service may keep data."""
 
-    def reservations(self, pod: str, reservation: Reservation) -> dict[str, list[Json]]:
+    def reservation_stacks(self, pod: str, reservation: Reservation) -> dict[str, list[Json]]:
         """Return the value of Mesos' `Resource.reservations` for each id of the instance `pod`.
 
         With a pre-reserved role, each stack begins with the static reservation for that role.
@@ -99,13 +99,17 @@ class Owner:
             static = [{"type": "STATIC", "role": pre_reserved_role}]
         role, principal = role_for(self.service, pre_reserved_role), self.service.principal
 
-        common = {FRAMEWORK_ID: reservation.framework_id, SERVICE: self.service.name, POD: pod}
+        common = {
+            FRAMEWORK_ID_LABEL: reservation.framework_id,
+            SERVICE_LABEL: self.service.name,
+            POD_LABEL: pod,
+        }
         # A reservation with the old key was made without this label, and labels must match exactly.
         guard = MARATHON_GUARD_LABEL if reservation.new_key and self.service.shared_role else {}
         labels_by_id = {reservation.resource_id: _id_label(reservation) | common | guard}
 
         additional = self.disk_labels(pod) if self.disk_labels else {}
-        for_all_disks = {RESERVATION: reservation.resource_id, **common, **additional}
+        for_all_disks = {RESERVATION_LABEL: reservation.resource_id, **common, **additional}
         for volume in reservation.volumes:
             encryption = {ENCRYPTION_LABEL: volume.encryption.label} if volume.encryption else {}
             labels_by_id[volume.resource_id] = _id_label(volume) | for_all_disks | encryption
@@ -128,6 +132,6 @@ def role_for(service: ServiceSpec, pre_reserved_role: str = ANY_ROLE) -> str:
     return f"{pre_reserved_role}/{service.role}"
 
 
-def roles(service: ServiceSpec) -> tuple[str, ...]:
+def required_roles(service: ServiceSpec) -> tuple[str, ...]:
     """Return the roles to which the framework must subscribe to get offers for all pods."""
     return tuple(sorted({role_for(service, pod.pre_reserved_role) for pod in service.pods}))

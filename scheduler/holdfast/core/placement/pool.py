@@ -15,7 +15,7 @@ from typing import NamedTuple, TypeVar
 
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.owner import RESOURCE_ID
-from holdfast.core.records.reservations import Reservation, Seen, Volume
+from holdfast.core.records.reservations import ExistingResources, Reservation, Volume
 from holdfast.mesos.messages import Offer, Resource
 from holdfast.mesos.scalars import scalar_text
 from holdfast.service.model import ANY_ROLE
@@ -27,7 +27,7 @@ LabelledRecord = TypeVar("LabelledRecord", Reservation, Volume)
 """A record of reserved resources that have their own `resource_id` label."""
 
 
-class Free:
+class FreeResources:
     """The resources of one agent that a pod can still reserve. The object is mutable."""
 
     def __init__(self, role: str = ANY_ROLE) -> None:
@@ -40,8 +40,8 @@ class Free:
         self.disks: list[Resource] = []
         """The disks other than the root disk. The `amount` of each is its free space."""
 
-    def copy(self) -> "Free":
-        other = Free(self.role)
+    def copy(self) -> "FreeResources":
+        other = FreeResources(self.role)
         other.amounts = self.amounts.copy()
         other.ports = self.ports.copy()
         other.disks = self.disks.copy()
@@ -82,7 +82,7 @@ class Free:
             self.amounts[name] = round(available - amount, 3)  # Mesos keeps three decimals
         return None
 
-    def give_back(self, parts: Seen) -> None:
+    def add_as_unreserved(self, parts: ExistingResources) -> None:
         """Add the cpus, memory, gpus and ports of a reservation, as if they were unreserved.
 
         The disk space of the volumes is not added.
@@ -154,7 +154,7 @@ class AgentPool:
         they are used, so a resource that they lack is only known to be missing at this time."""
         self.reserved: dict[str, list[Resource]] = {}
         """The resources that are reserved for the role, by `resource_id`, or by "" without one."""
-        self._free_by_role: dict[str, Free] = {}
+        self._free_by_role: dict[str, FreeResources] = {}
         """The free resources, by the role of their static reservation, or by `*` without one."""
         for offer in offers:
             for resource in offer.resources:
@@ -168,16 +168,16 @@ class AgentPool:
         elif resource.role is None or resource.is_static:
             role = resource.role or ANY_ROLE
             if role not in self._free_by_role:
-                self._free_by_role[role] = Free(role)
+                self._free_by_role[role] = FreeResources(role)
             self._free_by_role[role].add(resource)
         # Any other resource is reserved dynamically for a parent role, by another framework.
 
-    def free(self, pre_reserved_role: str = ANY_ROLE) -> Free:
+    def copy_of_free(self, pre_reserved_role: str = ANY_ROLE) -> FreeResources:
         """Return a copy of the unreserved resources, or of those statically reserved for a role."""
         free = self._free_by_role.get(pre_reserved_role)
-        return Free(pre_reserved_role) if free is None else free.copy()
+        return FreeResources(pre_reserved_role) if free is None else free.copy()
 
-    def leave(self, free: Free) -> None:
+    def set_free(self, free: FreeResources) -> None:
         """Replace the free resources with a copy from which a placement has taken its part."""
         self._free_by_role[free.role] = free
 
@@ -203,7 +203,9 @@ class AgentPool:
             return record
         return replace(record, new_key=offered.new_key)
 
-    def seen(self, reservation: Reservation, without: Collection[Resource] = ()) -> Seen:
+    def offered_parts(
+        self, reservation: Reservation, without: Collection[Resource] = ()
+    ) -> ExistingResources:
         """Return the amounts, ports and volume ids of the reservation that the pool contains.
 
         The cpus, memory, gpus and ports in `without` do not count.
@@ -222,7 +224,7 @@ class AgentPool:
             for disk in self.reserved.get(volume.resource_id, ()):
                 if disk.persistence_id == volume.id:
                     volume_ids.append(volume.id)
-        return Seen(
+        return ExistingResources(
             cpus=round(amounts["cpus"], 3),
             memory_mb=round(amounts["mem"], 3),
             gpus=round(amounts["gpus"], 3),
@@ -231,7 +233,7 @@ class AgentPool:
         )
 
 
-def pools(offers: Iterable[Offer]) -> dict[PoolKey, AgentPool]:
+def group_into_pools(offers: Iterable[Offer]) -> dict[PoolKey, AgentPool]:
     """Return one pool for each agent and role, in the order of their first offers."""
     offers_by_key: dict[PoolKey, list[Offer]] = {}
     for offer in offers:

@@ -11,7 +11,7 @@ use in turn. All tasks of one resource set get the same port numbers.
 from collections.abc import Collection, Iterable, Sequence
 
 from holdfast.core.placement.constraints import Refusal
-from holdfast.core.placement.pool import Free
+from holdfast.core.placement.pool import FreeResources
 from holdfast.core.records.reservations import Port
 from holdfast.service.model import PodSpec, PortRange, PortSpec
 
@@ -21,7 +21,7 @@ pod uses no ports of the agent."""
 
 
 def assign_ports(
-    spec: PodSpec, free: Free, previous_ports: Iterable[Port] = ()
+    spec: PodSpec, free: FreeResources, previous_ports: Iterable[Port] = ()
 ) -> tuple[Port, ...] | Refusal:
     """Return the ports of all tasks of the pod, or why a port is not available.
 

@@ -13,13 +13,19 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
 
-from holdfast.core.launch.executor_release import lacks_in_words
-from holdfast.core.plans.older_executor import MissingFeatures, executor_lack
-from holdfast.core.records.causes import RESIZES, Cause, CauseCode, has_code
+from holdfast.core.launch.executor_release import describe_missing_features
+from holdfast.core.plans.older_executor import MissingFeatures, missing_executor_features
+from holdfast.core.records.causes import RESIZE_CODES, Cause, CauseCode, has_code
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.step_status import Aim, is_delayed, is_done, is_spared, is_under_way
+from holdfast.core.records.step_status import (
+    StepAim,
+    is_delayed,
+    is_done,
+    is_done_without_launch,
+    is_under_way,
+)
 from holdfast.core.records.task_records import Task
-from holdfast.core.tasks.cause import how_failed
+from holdfast.core.tasks.cause import describe_failures
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import executor_changed
 from holdfast.service.model import Goal, PodSpec
@@ -51,7 +57,7 @@ class StartTasks:
 
 
 @dataclass(frozen=True, slots=True)
-class Stop:
+class StopTasks:
     """The action that kills live tasks."""
 
     tasks: tuple[str, ...]
@@ -70,19 +76,19 @@ class KeepWaiting:
     """When the wait ends, in seconds since the epoch. None if that is not known."""
 
 
-Move = StartTasks | Stop | KeepWaiting | None
+NextAction = StartTasks | StopTasks | KeepWaiting | None
 """The next action. None means that all tasks have reached their goal, or are on their way."""
 
 
 @dataclass(frozen=True, slots=True)
-class Work:
+class PlanWork:
     """The tasks of one instance that a plan step must bring to their goal."""
 
     spec: PodSpec
     """The pod in the definition that the tasks must run with."""
     tasks: tuple[str, ...]
     """The names of the tasks. `spec` may lack some of them."""
-    aim: Aim
+    aim: StepAim
     """Says under which definition, and in which run of a plan, a task counts as done."""
     is_recovery: bool = False
     """Whether the work belongs to the plan `recovery` or `decommission`. These plans need their
@@ -96,18 +102,20 @@ class Work:
         # This is read for each instance of a deployment, and `filter` is cheaper than a loop.
         return tuple(filter(self.spec.set_ids.__contains__, self.tasks))
 
-    def is_pending_restart(self, stop: Stop) -> bool:
+    def is_pending_restart(self, stop: StopTasks) -> bool:
         """Return whether `stop` is the stop that `restart_cause` asks for."""
         return has_code(self.restart_cause, stop.reason.code)
 
 
-def next_action(work: Work, pod: Pod | None, launched_as: PodSpec | None, now: float) -> Move:
+def next_action(
+    work: PlanWork, pod: Pod | None, launched_as: PodSpec | None, now: float
+) -> NextAction:
     """Return the next action for the work, or None if all of the work is under way or done.
 
     `pod` is None if the instance has no record yet. `launched_as` is the pod in the definition that
     its tasks were launched with, or None if it has no tasks.
     """
-    if pod is not None and pod.spared and not work.is_recovery:
+    if pod is not None and pod.tasks_counted_as_done and not work.is_recovery:
         work = _without_spared_tasks(work, pod)
     if pod is None or not pod.tasks:
         tasks = work.defined_tasks
@@ -121,14 +129,16 @@ def next_action(work: Work, pod: Pod | None, launched_as: PodSpec | None, now: f
             return _stop_action(_tasks_to_restart(work, pod), work.restart_cause)
         return None
 
-    missing = executor_lack(pod, launched_as, work.spec, to_launch, work.aim.run, work.is_recovery)
+    missing = missing_executor_features(
+        pod, launched_as, work.spec, to_launch, work.aim.run, work.is_recovery
+    )
     to_launch = [name for name in to_launch if name not in missing.blocked_tasks]
     if not to_launch:
         blocked = ", ".join(missing.blocked_tasks)
-        why = lacks_in_words(pod, missing.features)
+        why = describe_missing_features(pod, missing.features)
         return KeepWaiting(f"{blocked} cannot start, because {why}")
 
-    before_launch = _in_the_way(work, pod, launched_as, to_launch, missing)
+    before_launch = _action_before_launch(work, pod, launched_as, to_launch, missing)
     if before_launch is not None:
         return before_launch
     for name in to_launch:
@@ -138,17 +148,21 @@ def next_action(work: Work, pod: Pod | None, launched_as: PodSpec | None, now: f
     return _start_action(work, pod, tuple(to_launch), now)
 
 
-def _without_spared_tasks(work: Work, pod: Pod) -> Work:
+def _without_spared_tasks(work: PlanWork, pod: Pod) -> PlanWork:
     """Return the work without the tasks that count as done although they have no record.
 
     The result of such a task is already in the volumes, for example after a restore.
     """
-    spared = [name for name in work.defined_tasks if is_spared(work.spec.task(name), pod, work.aim)]
+    spared = [
+        name
+        for name in work.defined_tasks
+        if is_done_without_launch(work.spec.task(name), pod, work.aim)
+    ]
     remaining = tuple(name for name in work.tasks if pod.task(name) or name not in spared)
     return replace(work, tasks=remaining)
 
 
-def _is_settled(work: Work, task: Task | None, name: str) -> bool:
+def _is_settled(work: PlanWork, task: Task | None, name: str) -> bool:
     """Return whether the task needs no launch, because it is at its goal or on its way there."""
     if task is None:
         return False
@@ -156,14 +170,14 @@ def _is_settled(work: Work, task: Task | None, name: str) -> bool:
     if not work.is_recovery:
         return is_done(task_spec, task, work.aim) or is_under_way(task, work.aim)
     is_one_off = task_spec.goal is not Goal.RUNNING
-    if is_one_off and work.aim.run and task.run != work.aim.run:
+    if is_one_off and work.aim.run and task.plan_run != work.aim.run:
         return False  # Another plan has launched the task, so this plan must launch it again.
-    if task.live and task.stopping is None:
+    if task.live and task.stop_cause is None:
         return True
-    return is_one_off and task.reached is not None
+    return is_one_off and task.goal_reached_under is not None
 
 
-def _tasks_to_restart(work: Work, pod: Pod) -> list[Task]:
+def _tasks_to_restart(work: PlanWork, pod: Pod) -> list[Task]:
     """Return the live tasks that the restart for `work.restart_cause` stops.
 
     A resize stops all tasks, because no task may use a volume while it is resized. The caller
@@ -171,7 +185,7 @@ def _tasks_to_restart(work: Work, pod: Pod) -> list[Task]:
     """
     live_tasks = [task for task in pod.tasks if task.live]
     tasks_of_work = [task for task in live_tasks if task.name in work.defined_tasks]
-    is_resize = work.restart_cause is not None and work.restart_cause.code in RESIZES
+    is_resize = work.restart_cause is not None and work.restart_cause.code in RESIZE_CODES
     return live_tasks if tasks_of_work and is_resize else tasks_of_work
 
 
@@ -179,7 +193,7 @@ def _wait_for_kills(pod: Pod) -> KeepWaiting:
     """Return the wait for tasks that are being killed, with the first message that one has."""
     text = "its tasks are being stopped"
     for task in pod.tasks:
-        if task.live and task.stopping and task.message.text:
+        if task.live and task.stop_cause and task.message.text:
             return KeepWaiting(f"{text}: {task.message.text}")
     return KeepWaiting(text)
 
@@ -187,13 +201,13 @@ def _wait_for_kills(pod: Pod) -> KeepWaiting:
 # -- live tasks that are in the way of a launch ---------------------------------------------------
 
 
-def _in_the_way(
-    work: Work,
+def _action_before_launch(
+    work: PlanWork,
     pod: Pod,
     launched_as: PodSpec | None,
     to_launch: Sequence[str],
     missing: MissingFeatures,
-) -> Stop | KeepWaiting | None:
+) -> StopTasks | KeepWaiting | None:
     """Return the action for live tasks that must end before the tasks `to_launch` can start.
 
     Return None if no further task must be stopped.
@@ -221,15 +235,15 @@ def _in_the_way(
 
 
 def _stop_for_new_executor(
-    work: Work, pod: Pod, to_launch: Sequence[str], cause: Cause
-) -> Stop | KeepWaiting | None:
+    work: PlanWork, pod: Pod, to_launch: Sequence[str], cause: Cause
+) -> StopTasks | KeepWaiting | None:
     """Return the stop of all live tasks, so that a new executor can start.
 
     A one-off task that prepares or migrates data finishes first, unless the task itself must be
     launched again. If it were stopped halfway, it could leave data that nothing can use.
     """
     for task in pod.tasks:
-        prepares_data = work.spec.ends(task.name) and not task.run and not task.paused
+        prepares_data = work.spec.ends(task.name) and not task.plan_run and not task.paused
         if prepares_data and task.name not in to_launch and is_under_way(task, work.aim):
             return KeepWaiting(
                 f"{task.name} is preparing data and must finish first. To stop it anyway, type"
@@ -238,20 +252,20 @@ def _stop_for_new_executor(
     return _stop_action([task for task in pod.tasks if task.live], cause)
 
 
-def _stop_removed_tasks(work: Work, live_tasks: Sequence[Task]) -> Stop | None:
+def _stop_removed_tasks(work: PlanWork, live_tasks: Sequence[Task]) -> StopTasks | None:
     """Return the stop of the tasks that `work.spec` does not have."""
     removed = [task for task in live_tasks if task.name not in work.spec.set_ids]
     return _stop_action(removed, TASK_REMOVED)
 
 
-def _stop_for_relaunch(live_tasks: Sequence[Task], to_launch: Sequence[str]) -> Stop | None:
+def _stop_for_relaunch(live_tasks: Sequence[Task], to_launch: Sequence[str]) -> StopTasks | None:
     """Return the stop of the previous launches of the tasks `to_launch`."""
     return _stop_action([task for task in live_tasks if task.name in to_launch], RELAUNCH)
 
 
 def _stop_for_backup(
-    work: Work, live_tasks: Sequence[Task], to_launch: Sequence[str]
-) -> Stop | KeepWaiting | None:
+    work: PlanWork, live_tasks: Sequence[Task], to_launch: Sequence[str]
+) -> StopTasks | KeepWaiting | None:
     """Return the stop of all other tasks, if the work is a backup that needs a stopped instance."""
     plan_name = work.aim.run.rpartition("/")[0]  # A run is named PLAN/NUMBER.
     if not work.spec.stops_for(plan_name):
@@ -259,12 +273,14 @@ def _stop_for_backup(
     other_tasks = [task for task in live_tasks if task.name not in to_launch]
     for task in other_tasks:
         # A one-off task may have started since the backup chose this instance.
-        if work.spec.ends(task.name) and not task.paused and not task.stopping:
+        if work.spec.ends(task.name) and not task.paused and not task.stop_cause:
             return KeepWaiting(f"a stop for its backup would break off its task {task.name}")
     return _stop_action(other_tasks, FOR_BACKUP)
 
 
-def _stop_after_essential_failure(work: Work, pod: Pod, to_launch: Sequence[str]) -> Stop | None:
+def _stop_after_essential_failure(
+    work: PlanWork, pod: Pod, to_launch: Sequence[str]
+) -> StopTasks | None:
     """Return the stop of the work's other tasks, if recovery launches an essential task again.
 
     A task that was launched after the failure needs no restart.
@@ -278,15 +294,15 @@ def _stop_after_essential_failure(work: Work, pod: Pod, to_launch: Sequence[str]
     older_tasks = [
         task
         for task in pod.tasks
-        if task.live and task.name in work.tasks and task.launched <= failed_at
+        if task.live and task.name in work.tasks and task.launched_at <= failed_at
     ]
     text = f"essential task {essential[0]} failed"
     return _stop_action(older_tasks, Cause(CauseCode.ESSENTIAL_FAILED, text, essential[0]))
 
 
 def _stop_for_resource_sets(
-    work: Work, live_tasks: Sequence[Task], to_launch: Sequence[str]
-) -> Stop | None:
+    work: PlanWork, live_tasks: Sequence[Task], to_launch: Sequence[str]
+) -> StopTasks | None:
     """Return the stop of other tasks that run on a resource set which the launch needs."""
     set_ids = work.spec.set_ids
     needed_sets = {set_ids[name] for name in to_launch}
@@ -301,10 +317,10 @@ def _stop_for_resource_sets(
     return _stop_action(occupants, Cause(CauseCode.RESOURCES_NEEDED, text))
 
 
-def _stop_action(tasks: Iterable[Task], reason: Cause) -> Stop | None:
+def _stop_action(tasks: Iterable[Task], reason: Cause) -> StopTasks | None:
     """Return the stop of the tasks that are not being killed yet, or None if there are none."""
-    names = tuple(task.name for task in tasks if task.stopping is None)
-    return Stop(names, reason) if names else None
+    names = tuple(task.name for task in tasks if task.stop_cause is None)
+    return StopTasks(names, reason) if names else None
 
 
 def _executor_differs(launched_as: PodSpec, spec: PodSpec) -> bool:
@@ -337,7 +353,7 @@ def _cached_executor_differs(old: _SpecByIdentity, new: _SpecByIdentity) -> bool
 # -- launches -------------------------------------------------------------------------------------
 
 
-def _action_while_unreachable(work: Work, pod: Pod, now: float) -> Move:
+def _action_while_unreachable(work: PlanWork, pod: Pod, now: float) -> NextAction:
     """Return the action for an instance with a task that may run on an unreachable agent.
 
     The instance starts again only when its complete reservation is offered. Mesos offers nothing
@@ -368,7 +384,7 @@ def _describe_awaited_agent(pod: Pod) -> str:
 
 
 def _start_action(
-    work: Work, pod: Pod | None, tasks: tuple[str, ...], now: float
+    work: PlanWork, pod: Pod | None, tasks: tuple[str, ...], now: float
 ) -> StartTasks | KeepWaiting:
     """Return the start of the tasks, or a wait for their backoff or for other tasks to end."""
     if pod is None:
@@ -393,26 +409,28 @@ def _start_action(
     if not pod.has_live_tasks:
         return StartTasks(tasks, waits_for=f"agent {host} offers its reservation again")
     for task in pod.tasks:
-        if task.live and task.stopping and not _is_hanging_backup(work, task, now):
+        if task.live and task.stop_cause and not _is_hanging_backup(work, task, now):
             return KeepWaiting("other tasks of it are being stopped")
     return StartTasks(tasks, join=True, waits_for=f"agent {host} offers its resources again")
 
 
-def _is_hanging_backup(work: Work, task: Task, now: float) -> bool:
+def _is_hanging_backup(work: PlanWork, task: Task, now: float) -> bool:
     """Return whether a killed backup task has not ended in time, so that no start waits for it.
 
     For such a task, `not_before` is the time until which other tasks wait for its end.
     """
     is_backup = any(spec.name == task.name and spec.backup for spec in work.spec.tasks)
-    return is_backup and bool(task.run) and 0.0 < task.not_before <= now
+    return is_backup and bool(task.plan_run) and 0.0 < task.backoff_ends_at <= now
 
 
-def _is_in_backoff(work: Work, task: Task | None, now: float) -> bool:
+def _is_in_backoff(work: PlanWork, task: Task | None, now: float) -> bool:
     """Return whether the task has failed, and the pause before its next launch is not over."""
     return task is not None and is_delayed(task, work.aim, now)
 
 
-def _wait_for_backoff(work: Work, pod: Pod, names: Iterable[str], now: float) -> KeepWaiting | None:
+def _wait_for_backoff(
+    work: PlanWork, pod: Pod, names: Iterable[str], now: float
+) -> KeepWaiting | None:
     """Return the wait for the longest backoff among the tasks, or None if no task has a backoff.
 
     The tasks are launched together, so they wait for each other.
@@ -424,5 +442,7 @@ def _wait_for_backoff(work: Work, pod: Pod, names: Iterable[str], now: float) ->
             delayed.append(task)
     if not delayed:
         return None
-    latest = max(delayed, key=lambda task: task.not_before)
-    return KeepWaiting(f"{how_failed(latest)} and is retried after a pause", latest.not_before)
+    latest = max(delayed, key=lambda task: task.backoff_ends_at)
+    return KeepWaiting(
+        f"{describe_failures(latest)} and is retried after a pause", latest.backoff_ends_at
+    )

@@ -2,16 +2,23 @@
 
 A *run* is one execution of a backup, or of its test restores. The runs of a backup are numbered.
 In a run each pod instance gets a *turn*, in which its backup task is launched, and ends with a
-`Result`. The API shows these results directly, and `derive_backup.py` shows them as plan steps.
+`BackupResult`. The API shows these results directly, and `derive_backup.py` shows them as plan
+steps.
 """
 
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from holdfast.agent.backup.rules.caveats import Caveat, caveats_in
-from holdfast.core.records.plan import Status
-from holdfast.core.records.runs import AllResults, Result, ResultCode, Run, RunLog
-from holdfast.core.records.turns import RunId
+from holdfast.core.records.backup_runs import (
+    AllResults,
+    BackupResult,
+    BackupRun,
+    BackupRunLog,
+    ResultCode,
+)
+from holdfast.core.records.backup_turns import RunId
+from holdfast.core.records.plan import PlanStatus
 
 _POSTPONED = (ResultCode.BUSY, ResultCode.SUPERSEDED)
 """An instance with one of these results has had no turn. It gets its turn in the next run."""
@@ -30,7 +37,7 @@ _RESULT_MESSAGES = {
 }
 """The beginning of the message for each result. The message for MADE names the backup instead."""
 
-CAVEAT_WORDS = {
+CAVEAT_MESSAGES = {
     Caveat.OTHER: "something is amiss",
     Caveat.LINKS_LEAD_OUT: "links lead out of the volumes, and their data is NOT in the backup",
     Caveat.KEEP_FAILED: "`keep` cannot remove old backups, so the repository grows",
@@ -56,10 +63,10 @@ The messages are fixed here, because the last line of the task's output may be c
 """
 
 
-def warning_words(caveat_bits: int, details: str) -> str:
+def describe_caveats(caveat_bits: int, details: str) -> str:
     """Return a warning for each caveat in the bit mask, followed by the task's own `details`."""
     sentences = [
-        f"WARNING {caveat.code}: {CAVEAT_WORDS[caveat]}" for caveat in caveats_in(caveat_bits)
+        f"WARNING {caveat.code}: {CAVEAT_MESSAGES[caveat]}" for caveat in caveats_in(caveat_bits)
     ]
     last_sentence = details.removesuffix(".")
     if last_sentence:
@@ -67,15 +74,15 @@ def warning_words(caveat_bits: int, details: str) -> str:
     return ". ".join(sentences)
 
 
-def result_words(result: Result) -> str:
+def describe_backup_result(result: BackupResult) -> str:
     """Return the message for a result. It is "" while the instance waits or its task runs."""
-    details = result.words
+    details = result.message
     summary = _RESULT_MESSAGES.get(result.code, "")
     if result.code is ResultCode.MADE:
         summary = f"backup {result.backup_id}" if result.backup_id else "its backup was made"
     if result.code.is_good:
         if result.caveats:
-            return f"{summary}. {warning_words(result.caveats, details)}"
+            return f"{summary}. {describe_caveats(result.caveats, details)}"
         return summary
     if summary and details and result.code is not ResultCode.FORCED:
         return f"{summary}: {details}"
@@ -85,26 +92,26 @@ def result_words(result: Result) -> str:
 class RunOutcome(NamedTuple):
     """The summary of the results of all instances in one run."""
 
-    results: Mapping[str, Result]
+    results: Mapping[str, BackupResult]
     """The result of each instance, by its name."""
-    over: bool
+    is_over: bool
     """Whether the outcome is final: the run has succeeded, or no instance can still succeed."""
     successful: bool
     """Whether all instances have succeeded, or one instance whose backup has the data of all."""
 
-    def missing(self) -> Iterator[tuple[str, Result]]:
+    def failed_instances(self) -> Iterator[tuple[str, BackupResult]]:
         """Yield the name and result of each instance that has made the run fail.
 
         An instance that left the backup to another instance is only named if no other has failed.
         """
-        if not self.over or self.successful:
+        if not self.is_over or self.successful:
             return
         failed = [(name, res) for name, res in self.results.items() if not res.code.is_good]
         failed_itself = [(name, res) for name, res in failed if res.code is not ResultCode.LEFT]
         yield from failed_itself or failed
 
 
-def outcome(results: Mapping[str, Result], for_all: bool) -> RunOutcome:
+def summarize_run(results: Mapping[str, BackupResult], for_all: bool) -> RunOutcome:
     """Summarize the results of a run.
 
     `for_all` means that the backup of one instance has the data of all, so one success is enough.
@@ -115,7 +122,9 @@ def outcome(results: Mapping[str, Result], for_all: bool) -> RunOutcome:
     return RunOutcome(results, is_over, successful)
 
 
-def result_since(log: RunLog, results: AllResults, number: int, name: str) -> Result | None:
+def result_since(
+    log: BackupRunLog, results: AllResults, number: int, name: str
+) -> BackupResult | None:
     """Return the result of the instance `name` in the run `number`, or in a later run instead.
 
     A client that waits for a run polls this. A later success counts as a success. If the instance
@@ -138,7 +147,9 @@ def result_since(log: RunLog, results: AllResults, number: int, name: str) -> Re
     if last_success is not None and last_success.run >= number:
         return last_success
     if result is None:
-        result = run.result(history) if run is not None else Result(number, ResultCode.SUPERSEDED)
+        result = (
+            run.result(history) if run is not None else BackupResult(number, ResultCode.SUPERSEDED)
+        )
 
     if run is None and result.code in _POSTPONED:
         last_try = history.last if history is not None else None
@@ -152,27 +163,29 @@ def result_since(log: RunLog, results: AllResults, number: int, name: str) -> Re
     return result
 
 
-def step_state(run: Run, result: Result, summary: RunOutcome) -> tuple[Status | None, str]:
+def step_state(
+    run: BackupRun, result: BackupResult, summary: RunOutcome
+) -> tuple[PlanStatus | None, str]:
     """Return the status and the message of the plan step for one instance's result.
 
     The status is None if the instance waits for its turn or has its turn. The result alone does not
     determine the status then.
     """
-    message = result_words(result)
+    message = describe_backup_result(result)
     if result.code.is_good or result.code is ResultCode.FORCED or summary.successful:
-        return Status.COMPLETE, message or _RESULT_MESSAGES[ResultCode.LEFT]
+        return PlanStatus.COMPLETE, message or _RESULT_MESSAGES[ResultCode.LEFT]
     if result.code in (ResultCode.RUNNING, ResultCode.WAITING):
         return None, ""
     if result.code is ResultCode.CANCELLED and run.rest is ResultCode.CANCELLED:
-        return Status.PENDING, message  # The run itself was cancelled.
-    if result.code is ResultCode.LEFT and not summary.over:
-        return Status.COMPLETE, message
+        return PlanStatus.PENDING, message  # The run itself was cancelled.
+    if result.code is ResultCode.LEFT and not summary.is_over:
+        return PlanStatus.COMPLETE, message
     # A client that watches a plan takes a step in ERROR for the end of the plan. So a failed step
     # is DELAYED until the run is over.
-    status = Status.ERROR if summary.over else Status.DELAYED
+    status = PlanStatus.ERROR if summary.is_over else PlanStatus.DELAYED
     return status, message
 
 
-def run_id(plan: str, result: Result) -> str:
-    """Return the `Task.run` that marks the task of the result's latest try."""
+def task_run_of_try(plan: str, result: BackupResult) -> str:
+    """Return the `Task.plan_run` that marks the task of the result's latest try."""
     return str(RunId(plan, result.run, result.tries))

@@ -37,7 +37,7 @@ class PlansByName(Mapping[str, Plan]):
         """The plans of svc.yml that are not built in, by name."""
 
         names = [DEPLOY, RECOVERY]
-        if has_leaving_instance or inputs.finished.under(inputs.target_id).decommission:
+        if has_leaving_instance or inputs.finished.for_target(inputs.target_id).decommission:
             names.append(DECOMMISSION)
         self._names = (*names, *self._custom_specs)
         """The names of all plans. `decommission` only exists while it has a phase to show."""

@@ -13,7 +13,7 @@ from holdfast.core.plans.derive import DEPLOY, PlanInputs
 from holdfast.core.plans.derive_all import all_plans
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import Canary, PlanOverrides
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.service.model import PlanSpec, Strategy
 
 CANARY_STRATEGIES = frozenset({Strategy.SERIAL_CANARY, Strategy.PARALLEL_CANARY})
@@ -48,15 +48,17 @@ def choose_canaries(ledger: Ledger, spec: PlanSpec, is_deploy: bool, inputs: Pla
     canaries = {}
     for phase in plan.phases:
         if phase.name in canary_phases:
-            open_steps = [step.name for step in phase.steps if step.status is not Status.COMPLETE]
+            open_steps = [
+                step.name for step in phase.steps if step.status is not PlanStatus.COMPLETE
+            ]
             canaries[phase.name] = Canary(tuple(open_steps[:CANARIES_PER_PHASE]))
     if is_deploy:
         renewed = replace(overrides, about=ledger.target_id, canaries=canaries, forced=frozenset())
     else:
         renewed = replace(overrides, about=overrides.run_id, canaries=canaries)
-    ledger.put_orders(renewed)
+    ledger.put_plan_overrides(renewed)
 
 
 def _stored_overrides(ledger: Ledger, spec: PlanSpec, is_deploy: bool) -> PlanOverrides:
     name = DEPLOY if is_deploy else spec.name  # svc.yml may call the deploy plan `update`.
-    return ledger.orders.get(name, PlanOverrides(name))
+    return ledger.plan_overrides.get(name, PlanOverrides(name))

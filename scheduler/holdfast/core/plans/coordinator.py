@@ -24,22 +24,21 @@ from functools import partial
 from sortedcontainers import SortedDict
 
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.instances.availability import fails_since
+from holdfast.core.instances.availability import old_definition_deadline
 from holdfast.core.instances.ownership import why_not_ours
-from holdfast.core.instances.requirement import NOTHING, Reason, Requirement, WorkResult
+from holdfast.core.instances.requirement import NO_WORK, Requirement, WaitReason, WorkResult
 from holdfast.core.instances.unchecked_images import why_image_may_fail
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.pacing import Alarms
 from holdfast.core.plans.by_name import PlansByName
 from holdfast.core.plans.canaries import choose_canaries, needs_new_canaries
-from holdfast.core.plans.claims import decommission_share, is_recoverys, turn_shares
 from holdfast.core.plans.derive import (
     DEPLOY,
     RECOVERY,
     PlanInputs,
     custom_specs,
-    deploy_orders,
+    deploy_overrides,
     deploy_spec,
     describe_first_update_failure,
     why_update_fails,
@@ -47,10 +46,11 @@ from holdfast.core.plans.derive import (
 from holdfast.core.plans.derive_decommission import decommission_phase
 from holdfast.core.plans.due_stops import DueStops
 from holdfast.core.plans.failing_first import FailingFirst
-from holdfast.core.plans.finished import Finished
+from holdfast.core.plans.finished_phases import FinishedPhases
 from holdfast.core.plans.job_runner import JobRunner
+from holdfast.core.plans.jobs import backup_shares, decommission_share, is_filling_new_volumes
 from holdfast.core.plans.leader_last import leaders_last
-from holdfast.core.plans.progress import ProgressTracker, Share
+from holdfast.core.plans.progress import PlanShare, ProgressTracker
 from holdfast.core.plans.start_order import StartOrder
 from holdfast.core.plans.starting import TaskStarter
 from holdfast.core.plans.stopping import TaskStopper
@@ -72,7 +72,7 @@ from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.readiness import Readiness
 from holdfast.service.instance_names import type_and_index
 
-FORMER = "it keeps its former definition"
+KEEPS_OLD_DEFINITION = "it keeps its former definition"
 """The beginning of the message about an instance that restarts without the pending update."""
 
 
@@ -104,20 +104,20 @@ class PlanCoordinator:
 
         self._progress = ProgressTracker()
         """The cached steps of the plans."""
-        self._orders: tuple[Mapping[str, PlanOverrides], tuple[str, ...]] | None = None
+        self._applied_overrides: tuple[Mapping[str, PlanOverrides], tuple[str, ...]] | None = None
         """The overrides, and the instances to update last, that `_progress` was last given."""
-        self._finished = Finished()
+        self._finished = FinishedPhases()
         """The finished phases of recovery and decommission, which their plans still show."""
-        self._inputs = self.situation(0.0)
+        self._inputs = self.plan_inputs(0.0)
         """The snapshot of the service from the last time that changes were processed."""
-        self._due = DueStops(ledger, self._progress, gate.down)
+        self._due_stops = DueStops(ledger, self._progress, gate.down)
         """The instances that must stop before the leader of their pod type."""
 
         self.queue = WorkQueue(ledger)
         """The instances that wait for each of the two stages."""
         self._alarms = Alarms()
         """When to requeue each instance that waits for a time, such as the end of a backoff."""
-        self._waiters = Waiters(self.queue, gate, storage.waiting)
+        self._waiters = Waiters(self.queue, gate, storage.waiting_instances)
         """The instances that wait for something other than their own record or a time."""
         self._start_order = StartOrder(ledger, unreachable)
         """The instances that wait for a restore, or for the tasks from before a replacement."""
@@ -134,15 +134,15 @@ class PlanCoordinator:
             readiness,
             self.queue,
             self._waiters,
-            self._due,
+            self._due_stops,
         )
         """Carries out the next action for one instance."""
 
-        self.behind = False
+        self.is_catching_up = False
         """Whether the last `process_changes` has left changes for the next step."""
         self._results: dict[str, WorkResult] = {}
         """The last decision on each instance that waits for something, by its name."""
-        self.wanted: SortedDict[Rank, Requirement] = SortedDict()
+        self.requirements: SortedDict[Rank, Requirement] = SortedDict()
         """The launches that wait for an offer, in the order of svc.yml. They may be outdated while
         `queue.has_undecided`."""
 
@@ -154,30 +154,32 @@ class PlanCoordinator:
             self._gate.shortage = shortage
             self._enqueue_all_waiting()
 
-    def set_deactivated(self, agents: Mapping[str, float]) -> None:
+    def set_deactivated_agents(self, agents: Mapping[str, float]) -> None:
         """Record the agents that Mesos has deactivated, so that no task can start on them."""
-        self._gate.deactivated = agents
+        self._gate.deactivated_agents = agents
         self._enqueue_all_waiting()
 
     def _enqueue_all_waiting(self) -> None:
         self.queue.enqueue(name for name, result in self._results.items() if result.reason)
 
-    def started(self, name: str) -> None:
+    def on_launched(self, name: str) -> None:
         """Record that the requirement of the instance was launched.
 
         If the launch was a recovery, keep its phase, so that the plan still shows it afterwards.
         """
-        requirement = self._results.get(name, NOTHING).wanted
+        requirement = self._results.get(name, NO_WORK).requirement
         is_recovery = requirement is not None and requirement.run is None
         if not is_recovery:
             return
         phase = self._progress.recovery_phase_of(name)
         if phase is not None:
-            self._finished = self._finished.under(self._ledger.target_id).recovered(name, phase)
+            self._finished = self._finished.for_target(self._ledger.target_id).with_recovery(
+                name, phase
+            )
 
     # -- plans and their overrides ----------------------------------------------------------------
 
-    def situation(
+    def plan_inputs(
         self,
         now: float,
         reasons: Mapping[str, str] | None = None,
@@ -192,54 +194,56 @@ class PlanCoordinator:
         return PlanInputs(
             service=ledger.service,
             target_id=ledger.target_id,
-            pods=ledger.index.snapshot,
-            orders=dict(ledger.orders),
-            target=ledger.asks_as_target,
+            pods=ledger.index.pods_snapshot,
+            plan_overrides=dict(ledger.plan_overrides),
+            compare_with_target=ledger.comparison_with_target,
             spec_of=ledger.spec_of,
             deployed_tasks=ledger.configs.deployed_tasks,
             reasons=reasons or {},
             errors=errors,
             updating=ledger.updating,
-            deployed=ledger.deployed,
+            deployed=ledger.deployed_config_id,
             now=now,
             awaiting_offer=awaiting_offer or {},
             finished=self._finished,
             backup_runs=ledger.runs,
             results=ledger.results,
-            updated_last=ledger.last,
-            led_endpoints=self._gate.leaders.known.leads,
+            updated_last=ledger.updated_last,
+            led_endpoints=self._gate.leaders.current_roles.endpoint_by_leader,
         )
 
-    def renew_orders(self, now: float) -> None:
+    def renew_overrides(self, now: float) -> None:
         """Adapt the stored order of the update, and the overrides, to a new target or a new run."""
         # Leaders move to the end first, so that they are not chosen as canaries.
         self._put_leaders_last(now)
         for spec in self._plan_specs:
             is_deploy = spec is self._deploy_spec
             if needs_new_canaries(self._ledger, spec, is_deploy):
-                choose_canaries(self._ledger, spec, is_deploy, self.situation(now))
+                choose_canaries(self._ledger, spec, is_deploy, self.plan_inputs(now))
 
     def _put_leaders_last(self, now: float) -> None:
         """Store which instances the update takes last, because they accept the service's writes."""
         ledger = self._ledger
-        weights = self._gate.leaders.known.weights  # It has the instances that lead or may lead.
-        can_update_leaders = bool(weights) and ledger.deployed is not None
+        weights = (
+            self._gate.leaders.current_roles.stop_weights
+        )  # It has the instances that lead or may lead.
+        can_update_leaders = bool(weights) and ledger.deployed_config_id is not None
         has_stored_order = bool(ledger.update_order.last)  # It may be for a previous target.
         if not can_update_leaders and not has_stored_order:
             return
-        updated_last = leaders_last(ledger, self.situation(now), weights)
+        updated_last = leaders_last(ledger, self.plan_inputs(now), weights)
         must_delete_order = has_stored_order and not updated_last
-        if updated_last != ledger.last or must_delete_order:
-            ledger.put_last(updated_last)
+        if updated_last != ledger.updated_last or must_delete_order:
+            ledger.put_updated_last(updated_last)
 
     def plans(self, now: float, errors: tuple[str, ...] = ()) -> Mapping[str, Plan]:
         """Return the current plans by name, for a command. Their steps may lack messages.
 
         `errors` say why a changed svc.yml was refused.
         """
-        self.renew_orders(now)
-        inputs = self.situation(now, errors=errors)
-        has_leaving_instance = self._ledger.leaving() is not None
+        self.renew_overrides(now)
+        inputs = self.plan_inputs(now, errors=errors)
+        has_leaving_instance = self._ledger.next_to_decommission() is not None
         return PlansByName(inputs, has_leaving_instance, partial(self._tracked_plan, inputs))
 
     def _tracked_plan(self, inputs: PlanInputs, plan_name: str) -> Plan:
@@ -247,32 +251,32 @@ class PlanCoordinator:
 
         The instances stay in the queue, so `process_changes` still processes them.
         """
-        self.queue.look_again(self._alarms.due(inputs.now))
+        self.queue.requeue(self._alarms.take_due(inputs.now))
         self.queue.collect_changes()
         self._apply_overrides(inputs)
-        changed = [name for _, name in with_ranks(self._ledger, self.queue.to_take_in)]
+        changed = [name for _, name in with_ranks(self._ledger, self.queue.unprocessed)]
         self._update_progress(inputs, changed)
-        plan = self._progress.whole(inputs, plan_name)
+        plan = self._progress.full_plan(inputs, plan_name)
         if plan_name != DEPLOY:
             return plan
         # Only an instance that failed before, or that has changed since, can stop the update.
-        suspects = sorted(with_ranks(self._ledger, {*self._gate.failing, *changed}))
+        suspects = sorted(with_ranks(self._ledger, {*self._gate.update_failures, *changed}))
         why_stopped = describe_first_update_failure(inputs, (name for _, name in suspects))
         return replace(plan, errors=inputs.errors, stopped=why_stopped)
 
     def _apply_overrides(self, inputs: PlanInputs) -> None:
         """Pass the overrides to the cache. Requeue all instances if that invalidates its steps."""
-        self._orders = (inputs.orders, inputs.updated_last)
+        self._applied_overrides = (inputs.plan_overrides, inputs.updated_last)
         if self._progress.apply_overrides(inputs):
-            self.queue.look_again(self._ledger.instance_names())
+            self.queue.requeue(self._ledger.instance_names())
 
     def _update_progress(self, inputs: PlanInputs, changed: Sequence[str]) -> None:
         """Derive the steps of these instances again, and enqueue those whose turn this changes."""
         affected = self._progress.update(inputs, changed)
         self.queue.enqueue(affected)
-        self._due.changed((*changed, *affected))
+        self._due_stops.mark_changed((*changed, *affected))
 
-    def note_progress(self, errors: tuple[str, ...]) -> bool:
+    def store_progress(self, errors: tuple[str, ...]) -> bool:
         """Store what the plans have completed. Return True if the deployment has just completed.
 
         From then on, a change of the definition counts as an update. The deployment does not
@@ -280,16 +284,21 @@ class PlanCoordinator:
         """
         ledger = self._ledger
         for overrides, newly_done in self._progress.take_newly_done():
-            ledger.put_orders(replace(overrides, done=overrides.done | newly_done))
-        if ledger.deployed == ledger.target_id or errors or not self._progress.is_complete(DEPLOY):
+            ledger.put_plan_overrides(replace(overrides, done=overrides.done | newly_done))
+        if (
+            ledger.deployed_config_id == ledger.target_id
+            or errors
+            or not self._progress.is_complete(DEPLOY)
+        ):
             return False
-        ledger.set_deployed()
-        self._gate.failing.clear()  # Without an update under way, no failure is due to an update.
+        ledger.mark_deployed()
+        # Without an update under way, no failure is due to an update.
+        self._gate.update_failures.clear()
         return True
 
     # -- the first stage: process changes ---------------------------------------------------------
 
-    def update(self, serviced_agents: frozenset[str], now: float) -> bool:
+    def process_changes(self, serviced_agents: frozenset[str], now: float) -> bool:
         """Process a slice of the changed instances. Return True if a surplus instance was removed.
 
         This also stops the tasks that svc.yml no longer has. The instances on `serviced_agents`
@@ -297,19 +306,19 @@ class PlanCoordinator:
         """
         ledger = self._ledger
         queue = self.queue
-        self.renew_orders(now)
+        self.renew_overrides(now)
         self._set_serviced_agents(serviced_agents)
         self._wake_instances(now)
 
-        leaving = ledger.leaving()
-        if self._orders != (ledger.orders, ledger.last):
-            self._apply_overrides(self.situation(now))
+        leaving = ledger.next_to_decommission()
+        if self._applied_overrides != (ledger.plan_overrides, ledger.updated_last):
+            self._apply_overrides(self.plan_inputs(now))
         was_removed = False
-        if queue.to_take_in or leaving is not None:
+        if queue.unprocessed or leaving is not None:
             was_removed = self._process_slice(leaving, now)
-        self.behind = bool(queue.to_take_in)
+        self.is_catching_up = bool(queue.unprocessed)
 
-        if not self.behind and not queue.undecided:
+        if not self.is_catching_up and not queue.has_undecided:
             changed_types = queue.take_changed_types()
             if changed_types:
                 # These instances wait for the end of other tasks, which may have come by now.
@@ -325,27 +334,27 @@ class PlanCoordinator:
         changed_agents = sorted(serviced_agents ^ down.serviced)
         down.serviced = serviced_agents
         for agent_id in changed_agents:
-            self.queue.look_again(self._ledger.index.on_agent(agent_id))
+            self.queue.requeue(self._ledger.index.instances_on_agent(agent_id))
 
     def _wake_instances(self, now: float) -> None:
         """Queue each instance whose record has changed, or whose wait may be over."""
         gate = self._gate
         queue = self.queue
-        was_reconciled = gate.reconciled
-        gate.reconciled = gate.news.is_complete(now)
-        if gate.reconciled and not was_reconciled:
+        was_reconciled = gate.is_reconciled
+        gate.is_reconciled = gate.freshness.is_fully_reconciled(now)
+        if gate.is_reconciled and not was_reconciled:
             queue.enqueue(self._waiters.for_other_instances)
         queue.enqueue(self._waiters.released_by_echo(now))
-        queue.look_again(self._alarms.due(now))
-        queue.look_again(self._headroom.due(now))
-        queue.look_again(gate.checks.due(now))
+        queue.requeue(self._alarms.take_due(now))
+        queue.requeue(self._headroom.take_changed(now))
+        queue.requeue(gate.disruption_checks.take_due(now))
         queue.collect_changes()
 
         # Polling waits until older work is done. Otherwise it could use up the budget of each step.
-        if self.behind or queue.has_more:
+        if self.is_catching_up or queue.needs_another_step:
             return
         self._waiters.poll(self._results, now)
-        updated_last = self._ledger.last
+        updated_last = self._ledger.updated_last
         if updated_last and not (self._progress.has_plans and self._progress.is_complete(DEPLOY)):
             queue.enqueue(updated_last)  # A leader may come first if it is no longer ready.
 
@@ -363,12 +372,14 @@ class PlanCoordinator:
         if names is not taken:
             wanted_names = [name for _, name in with_ranks(ledger, names)]
 
-        self._inputs = self.situation(now)
+        self._inputs = self.plan_inputs(now)
         self.queue.enqueue(names)
         self._update_progress(self._inputs, wanted_names)
         failures_changed = self._update_down_and_failing(names, now)
-        if self._gate.leaders.known.roles:  # Only a service with leaders needs the due stops.
-            self._due.refresh(wanted_names)
+        if (
+            self._gate.leaders.current_roles.by_endpoint
+        ):  # Only a service with leaders needs the due stops.
+            self._due_stops.refresh(wanted_names)
         if failures_changed:
             self.queue.enqueue(self._waiters.for_other_instances)
         return was_removed
@@ -378,11 +389,13 @@ class PlanCoordinator:
         if leaving is None:
             self._stopper.stop_unplanned_tasks(names, now)
             return False
-        phase = decommission_phase(self.situation(now), leaving)  # This needs the record.
+        phase = decommission_phase(self.plan_inputs(now), leaving)  # This needs the record.
         self._stopper.stop_unplanned_tasks(names, now)
         was_removed = self._stopper.decommission(leaving, now)
         if was_removed:
-            self._finished = self._finished.under(self._ledger.target_id).decommissioned(phase)
+            self._finished = self._finished.for_target(self._ledger.target_id).with_decommission(
+                phase
+            )
         return was_removed
 
     def _update_down_and_failing(self, names: Iterable[str], now: float) -> bool:
@@ -390,10 +403,10 @@ class PlanCoordinator:
 
         Return True if the failures that are due to the update have changed.
         """
-        failing = self._gate.failing
+        failing = self._gate.update_failures
         failures_changed = False
         for name in names:
-            self._gate.down.note(name, now)
+            self._gate.down.update(name, now)
             pod = wanted_pod(self._ledger, name)
             failure = why_update_fails(self._inputs, pod) if pod is not None else None
             if failure != failing.get(name):
@@ -406,64 +419,66 @@ class PlanCoordinator:
 
     # -- the second stage: decide -----------------------------------------------------------------
 
-    def moves(self, now: float) -> dict[str, WorkResult]:
+    def next_actions(self, now: float) -> dict[str, WorkResult]:
         """Decide on a slice of the instances: stop tasks, and update `requirements`.
 
         Return the result for each instance that was visited, by its name.
         """
         unwanted = self.queue.take_unwanted()
-        leaving = self._ledger.leaving()
+        leaving = self._ledger.next_to_decommission()
         if leaving is None:
-            self.wanted.pop(LEAVING_RANK, None)
+            self.requirements.pop(LEAVING_RANK, None)
 
         decided: list[str] = []
         may_stop = partial(self._waiters.may_stop, now=now)
         for rank, name in self.queue.take_for_decision(self._gate.down.by_type, may_stop):
-            self._look_at(rank, name, now)
+            self._renew_decision(rank, name, now)
             decided.append(name)
         for name in unwanted:
             self._results.pop(name, None)
             self._waiters.forget(name)
-            self._headroom.forget(name)
+            self._headroom.stop_waiting(name)
         if leaving is not None:
             # Few events signal when this instance can go on. It is only one, so it is polled.
-            self._look_at(LEAVING_RANK, leaving.name, now)
+            self._renew_decision(LEAVING_RANK, leaving.name, now)
             decided.append(leaving.name)
 
         visited = (*unwanted, *decided)
-        self._ledger.kinds.catch_up(visited)  # Keep the ledger's groups of similar pods current.
-        return {name: self._results.get(name, NOTHING) for name in visited}
+        self._ledger.kinds.regroup(visited)  # Keep the ledger's groups of similar pods current.
+        return {name: self._results.get(name, NO_WORK) for name in visited}
 
-    def _look_at(self, rank: Rank, name: str, now: float) -> None:
+    def _renew_decision(self, rank: Rank, name: str, now: float) -> None:
         """Replace the previous decision on the instance with a new decision."""
         self.queue.stop_line.discard(rank)
         self._waiters.forget(name)
         result = self._decide(rank, name, now)
-        if result == NOTHING:
+        if result == NO_WORK:
             self._results.pop(name, None)
         else:
             self._results[name] = result
-        if result.wanted is None:
-            self.wanted.pop(rank, None)
+        if result.requirement is None:
+            self.requirements.pop(rank, None)
         else:
-            self.wanted[rank] = result.wanted
+            self.requirements[rank] = result.requirement
 
     def _decide(self, rank: Rank, name: str, now: float) -> WorkResult:
         """Carry out the next action. Return why the instance waits, and any requirement."""
         pod = self._ledger.pods.get(name)
         # From this time on, an instance that stays down counts as being in a crash loop.
-        crash_loop_from = fails_since(self._ledger, pod) if pod is not None else None
+        crash_loop_from = old_definition_deadline(self._ledger, pod) if pod is not None else None
         self._alarms.set(name, next_alarm(pod, now, crash_loop_from))
 
         why_foreign = why_not_ours(self._ledger, pod)  # Another scheduler may still run it.
         if why_foreign:
-            return WorkResult(Reason(f"it {why_foreign}"))
+            return WorkResult(WaitReason(f"it {why_foreign}"))
         if rank != LEAVING_RANK and pod is not None:
             kept_stopped = self._job_runner.keep_stopped(rank, pod, now)
             if kept_stopped is not None:
                 return kept_stopped
 
-        self._headroom.forget(name)  # The gate registers the instance again if it still needs room.
+        self._headroom.stop_waiting(
+            name
+        )  # The gate registers the instance again if it still needs room.
         shares = self._shares(rank, name, now)
         result = self._job_runner.run_jobs(rank, name, pod, shares, now)
         if crash_loop_from is not None and crash_loop_from <= now:
@@ -472,15 +487,15 @@ class PlanCoordinator:
 
     def _explain_old_definition(self, name: str, result: WorkResult) -> WorkResult:
         """Add to the reason of a failing instance why it does not get the update, if that is so."""
-        if result.reason is None or not self._gate.down.fails(name):
+        if result.reason is None or not self._gate.down.is_not_serving(name):
             return result
-        why = self.former_because(name)
+        why = self.why_keeps_old_definition(name)
         if why is None:
             return result
-        text = f"{FORMER}, because {why}; {result.reason.text}"
+        text = f"{KEEPS_OLD_DEFINITION}, because {why}; {result.reason.text}"
         return replace(result, reason=replace(result.reason, text=text))
 
-    def _shares(self, rank: Rank, name: str, now: float) -> list[Share]:
+    def _shares(self, rank: Rank, name: str, now: float) -> list[PlanShare]:
         """Return each plan's steps for the instance, and which of them may be worked on now."""
         ledger = self._ledger
         pod = ledger.pods.get(name)
@@ -492,15 +507,15 @@ class PlanCoordinator:
             return []
 
         comes_first = pod is not None and self._failing_first.comes_first(pod, now)
-        recovery_only = is_recoverys(ledger, name)
+        recovery_only = is_filling_new_volumes(ledger, name)
         if not recovery_only and not comes_first and pod is not None and pod.tasks:
             # After a single failure, the old image is safer than a new one that was not checked.
-            recovery_only = self._gate.down.fails(name) and bool(
+            recovery_only = self._gate.down.is_not_serving(name) and bool(
                 why_image_may_fail(ledger, pod, ledger.target_id)
             )
         shares = self._progress.shares(pod_type, index, comes_first)
         if has_backup_turn and pod is not None and pod.tasks:
-            shares += turn_shares(ledger, pod)
+            shares += backup_shares(ledger, pod)
         if recovery_only:
             return [(plan, steps if plan.name == RECOVERY else ()) for plan, steps in shares]
         return shares
@@ -512,16 +527,16 @@ class PlanCoordinator:
         """Whether an instance waits until another task can no longer write to its volumes."""
         return bool(self._waiters.for_writers)
 
-    def is_complete(self, plan_name: str) -> bool:
+    def is_plan_complete(self, plan_name: str) -> bool:
         """Return whether all steps of the plan are complete. Return False while catching up."""
-        return not self.behind and self._progress.is_complete(plan_name)
+        return not self.is_catching_up and self._progress.is_complete(plan_name)
 
-    def former_because(self, name: str) -> str | None:
+    def why_keeps_old_definition(self, name: str) -> str | None:
         """Return why the instance would restart without the pending update, or None."""
         return self._failing_first.why_keeps_old_definition(name)
 
-    def update_waits(self, name: str) -> bool:
+    def is_update_blocked_by_others(self, name: str) -> bool:
         """Return whether other instances, and not an operator, keep the update from this one."""
-        if deploy_orders(self._inputs).has_pause:
+        if deploy_overrides(self._inputs).has_pause:
             return False
-        return self.former_because(name) is not None
+        return self.why_keeps_old_definition(name) is not None

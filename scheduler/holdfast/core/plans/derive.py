@@ -16,21 +16,21 @@ import shlex
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from holdfast.core.instances.pod_plans import REPLACE
-from holdfast.core.plans.finished import Finished
-from holdfast.core.records.leading import leads
+from holdfast.core.instances.pod_plans import REPLACE_PLAN
+from holdfast.core.plans.finished_phases import FinishedPhases
+from holdfast.core.records.backup_runs import AllResults, BackupRunLog
+from holdfast.core.records.leading import leadership_phrase
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.plan import ONE_BY_ONE, Phase, Plan, Status, Step
+from holdfast.core.records.plan import SERIAL_STRATEGIES, Phase, Plan, PlanStatus, Step
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.runs import AllResults, RunLog
 from holdfast.core.records.step_status import (
-    Aim,
-    SameConfig,
+    ConfigComparison,
+    StepAim,
     keeps_failing,
     planned_tasks,
     step_status,
 )
-from holdfast.core.tasks.cause import often
+from holdfast.core.tasks.cause import how_often
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PhaseSpec, PlanSpec, PodSpec, ServiceSpec
 
@@ -66,9 +66,9 @@ class PlanInputs:
     """The config id of the target."""
     pods: Mapping[str, Pod]
     """The record of each instance that has one."""
-    orders: Mapping[str, PlanOverrides]
+    plan_overrides: Mapping[str, PlanOverrides]
     """The stored overrides of operators, by the name of the plan."""
-    target: Callable[[str], SameConfig]
+    compare_with_target: Callable[[str], ConfigComparison]
     """Takes a pod type, and returns a test. The test takes a config id, and returns whether that
     definition is the same as the target for this pod type."""
     spec_of: Callable[[Pod], PodSpec]
@@ -87,9 +87,9 @@ class PlanInputs:
     """The current time, in seconds since the epoch."""
     awaiting_offer: Mapping[str, Collection[str]] = field(default_factory=dict)
     """The tasks of each instance that start as soon as an offer fits."""
-    finished: Finished = field(default_factory=Finished)
+    finished: FinishedPhases = field(default_factory=FinishedPhases)
     """The finished phases of recovery and decommission, which their plans still show."""
-    backup_runs: Mapping[str, RunLog] = field(default_factory=dict)
+    backup_runs: Mapping[str, BackupRunLog] = field(default_factory=dict)
     """The recent runs of each backup plan, by the name of the plan."""
     results: AllResults = field(default_factory=dict)
     """The results of those runs, by the names of the plan and of the instance."""
@@ -112,12 +112,12 @@ def deploy_spec(service: ServiceSpec, updating: bool) -> PlanSpec:
     return service.updating_plan if updating else service.deploy
 
 
-def deploy_orders(inputs: PlanInputs) -> PlanOverrides:
+def deploy_overrides(inputs: PlanInputs) -> PlanOverrides:
     """Return the overrides of the deploy plan that apply to the target.
 
     Pauses outlast a change of the target. Forced steps and canaries do not.
     """
-    overrides = inputs.orders.get(DEPLOY, PlanOverrides(DEPLOY))
+    overrides = inputs.plan_overrides.get(DEPLOY, PlanOverrides(DEPLOY))
     if overrides.about == inputs.target_id:
         return overrides
     return PlanOverrides(DEPLOY, interrupted=overrides.interrupted, phases=overrides.phases)
@@ -126,7 +126,7 @@ def deploy_orders(inputs: PlanInputs) -> PlanOverrides:
 def deploy_plan(inputs: PlanInputs) -> Plan:
     """Return the plan that brings every instance to the target."""
     spec = deploy_spec(inputs.service, inputs.updating)
-    overrides = deploy_orders(inputs)
+    overrides = deploy_overrides(inputs)
     names = (f"{pod.type}-{index}" for pod, index in inputs.service.instances())
     why_stopped = describe_first_update_failure(inputs, names)
     phases = tuple(derive_phase(inputs, phase, overrides, is_custom=False) for phase in spec.phases)
@@ -139,11 +139,11 @@ def describe_first_update_failure(inputs: PlanInputs, names: Iterable[str]) -> s
         pod = inputs.pods.get(name)
         failure = why_update_fails(inputs, pod) if pod is not None else None
         if failure is not None:
-            return stopped_words(failure)
+            return describe_stopped_update(failure)
     return ""
 
 
-def stopped_words(failure: str) -> str:
+def describe_stopped_update(failure: str) -> str:
     """Return the message about an update that has stopped because of that failure."""
     return (
         f"{failure}. The update is paused: no other instance is stopped until this one has stayed"
@@ -157,9 +157,9 @@ def why_update_fails(inputs: PlanInputs, pod: Pod) -> str | None:
     While such a task fails, the update stops no other instance. A task does not count if an
     operator has forced its step to complete.
     """
-    if not any(task.failures for task in pod.tasks) or inputs.deployed is None:
+    if not any(task.failure_count for task in pod.tasks) or inputs.deployed is None:
         return None
-    is_same_as_target = inputs.target(pod.type)
+    is_same_as_target = inputs.compare_with_target(pod.type)
     if is_same_as_target(inputs.deployed):
         return None  # No update is under way for this pod type.
     spec = inputs.spec_of(pod)
@@ -170,15 +170,17 @@ def why_update_fails(inputs: PlanInputs, pod: Pod) -> str | None:
             continue
         task_spec = spec.task(name)
         if task_spec.essential and keeps_failing(task_spec, task):
-            return f"{name} of {pod.name} has failed {often(task.failures)} since the update"
+            return (
+                f"{name} of {pod.name} has failed {how_often(task.failure_count)} since the update"
+            )
     return None
 
 
 def forced_tasks(inputs: PlanInputs, pod: Pod) -> set[str]:
     """Return the instance's tasks in the deploy steps that an operator has forced to complete."""
-    if DEPLOY not in inputs.orders:
+    if DEPLOY not in inputs.plan_overrides:
         return set()
-    forced_steps = deploy_orders(inputs).forced
+    forced_steps = deploy_overrides(inputs).forced
     if not forced_steps:
         return set()
     spec = inputs.service.pod(pod.type)
@@ -203,7 +205,7 @@ def last_indexes(inputs: PlanInputs, phase: PhaseSpec) -> list[int]:
 
 def custom_specs(service: ServiceSpec) -> list[PlanSpec]:
     """Return the plans of svc.yml that have runs: custom plans and the plans of backups."""
-    return [spec for spec in service.plans if spec.name not in (UPDATE, REPLACE, *BUILT_IN)]
+    return [spec for spec in service.plans if spec.name not in (UPDATE, REPLACE_PLAN, *BUILT_IN)]
 
 
 def custom_overrides(overrides: Mapping[str, PlanOverrides], plan_name: str) -> PlanOverrides:
@@ -240,23 +242,27 @@ def derive_phase(
 
 def _with_leader_message(inputs: PlanInputs, step: Step) -> Step:
     """Return the step with the reason why it comes last, if it is a leader's and just waits."""
-    if step.message or step.status is not Status.PENDING or step.pod not in inputs.led_endpoints:
+    if (
+        step.message
+        or step.status is not PlanStatus.PENDING
+        or step.pod not in inputs.led_endpoints
+    ):
         return step
     endpoint = inputs.led_endpoints[step.pod]
-    return replace(step, message=f"it {leads(endpoint)}, so it is updated last")
+    return replace(step, message=f"it {leadership_phrase(endpoint)}, so it is updated last")
 
 
 def phase_aim(
     inputs: PlanInputs, phase: PhaseSpec, overrides: PlanOverrides, is_custom: bool
-) -> Aim:
-    """Return the `Aim` of a phase, which says when a task counts as done.
+) -> StepAim:
+    """Return the `StepAim` of a phase, which says when a task counts as done.
 
     In the deploy plan, a task must have reached its goal under the target. In a custom plan, it
     must have reached its goal in the current run.
     """
     run_id = overrides.run_id if is_custom else ""
     is_first_run = overrides.run <= 1
-    return Aim(inputs.target(phase.pod), run_id, is_first_run)
+    return StepAim(inputs.compare_with_target(phase.pod), run_id, is_first_run)
 
 
 def instance_steps(
@@ -264,7 +270,7 @@ def instance_steps(
     phase: PhaseSpec,
     spec: PodSpec,
     overrides: PlanOverrides,
-    aim: Aim,
+    aim: StepAim,
     index: int,
 ) -> Iterator[Step]:
     """Yield the steps that the phase has for one instance, in order.
@@ -275,15 +281,15 @@ def instance_steps(
     pod = inputs.pods.get(instance)
     canaries = overrides.canaries.get(phase.name)
     already_deployed: Collection[str] = ()
-    if pod is not None and pod.deployed and aim.same_config(pod.deployed):
+    if pod is not None and pod.deployed_config_id and aim.same_config(pod.deployed_config_id):
         already_deployed = inputs.deployed_tasks(pod)
     for tasks in phase.steps_of(spec, index):
         name = step_name(instance, tasks)
         status = step_status(spec, pod, tasks, aim, already_deployed, inputs.now)
         status = prepared_if_awaiting_offer(inputs, instance, tasks, status)
         key = (phase.name, name)
-        if status is Status.COMPLETE or key in overrides.forced or key in overrides.done:
-            yield Step(name, instance, tasks, Status.COMPLETE)
+        if status is PlanStatus.COMPLETE or key in overrides.forced or key in overrides.done:
+            yield Step(name, instance, tasks, PlanStatus.COMPLETE)
         else:
             is_waiting_canary = canaries is not None and name in canaries.held
             message = inputs.reasons.get(instance, "")
@@ -291,14 +297,14 @@ def instance_steps(
 
 
 def prepared_if_awaiting_offer(
-    inputs: PlanInputs, instance: str, tasks: Collection[str], status: Status
-) -> Status:
+    inputs: PlanInputs, instance: str, tasks: Collection[str], status: PlanStatus
+) -> PlanStatus:
     """Return PREPARED for a PENDING step that only lacks an offer. Otherwise return `status`."""
-    if status is not Status.PENDING:
+    if status is not PlanStatus.PENDING:
         return status
     awaiting_offer = inputs.awaiting_offer.get(instance, ())
     if awaiting_offer and not set(tasks).isdisjoint(awaiting_offer):
-        return Status.PREPARED
+        return PlanStatus.PREPARED
     return status
 
 
@@ -307,16 +313,16 @@ def step_name(pod: str, tasks: tuple[str, ...]) -> str:
     return f"{pod}:[{', '.join(tasks)}]"
 
 
-def takes_turns(spec: PlanSpec) -> bool:
+def has_serial_strategy(spec: PlanSpec) -> bool:
     """Return whether the plan or one of its phases is serial, so that steps wait for others."""
     strategies = (spec.strategy, *(phase.strategy for phase in spec.phases))
-    return any(strategy in ONE_BY_ONE for strategy in strategies)
+    return any(strategy in SERIAL_STRATEGIES for strategy in strategies)
 
 
 # -- pauses ---------------------------------------------------------------------------------------
 
 
-def paused_recovery(overrides: PlanOverrides | None, name: str) -> tuple[str, ...]:
+def find_recovery_pause(overrides: PlanOverrides | None, name: str) -> tuple[str, ...]:
     """Return which pause blocks the recovery of an instance, as arguments for `plan resume`.
 
     `overrides` are those of the recovery plan. The result is `("recovery",)` if the plan is paused,
@@ -326,14 +332,14 @@ def paused_recovery(overrides: PlanOverrides | None, name: str) -> tuple[str, ..
         return ()
     if overrides.interrupted:
         return (RECOVERY,)
-    replacement_phases = (f"{REPLACE} {name}", f"{RESTORE} {name}")
+    replacement_phases = (f"{REPLACE_PLAN} {name}", f"{RESTORE} {name}")
     for phase in sorted(overrides.phases):
         if phase.startswith(f"{name}:") or phase in replacement_phases:
             return (RECOVERY, phase)
     return ()
 
 
-def paused_words(names: Collection[str]) -> str:
+def describe_plan_pause(names: Collection[str]) -> str:
     """Return the message about a pause. `names` has the plan, and the phase if only that pauses."""
     resume = shlex.join(("holdfast", "plan", "resume", *names))
     return f"{' '.join(names)} is paused. To resume it, type `{resume}`"

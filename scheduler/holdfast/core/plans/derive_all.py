@@ -17,7 +17,7 @@ from holdfast.core.plans.derive import (
 from holdfast.core.plans.derive_backup import backup_plan
 from holdfast.core.plans.derive_decommission import decommission_plan
 from holdfast.core.plans.derive_recovery import recovery_plan
-from holdfast.core.records.plan import ONE_BY_ONE, Plan, Status
+from holdfast.core.records.plan import SERIAL_STRATEGIES, Plan, PlanStatus
 from holdfast.service.model import PlanSpec
 
 
@@ -40,7 +40,7 @@ def all_plans(inputs: PlanInputs) -> tuple[Plan, ...]:
 
 def _custom_plan(inputs: PlanInputs, spec: PlanSpec) -> Plan:
     """Return a plan of svc.yml that does nothing until an operator or a trigger starts it."""
-    overrides = custom_overrides(inputs.orders, spec.name)
+    overrides = custom_overrides(inputs.plan_overrides, spec.name)
     phases = tuple(derive_phase(inputs, phase, overrides, is_custom=True) for phase in spec.phases)
     return Plan(spec.name, spec.strategy, phases, interrupted=overrides.interrupted)
 
@@ -59,15 +59,15 @@ def _with_turn_messages(plan: Plan) -> Plan:
         steps = []
         for_this_phase = for_later_phases
         for step in phase.steps:
-            if for_this_phase and step.status is Status.PENDING and not step.message:
+            if for_this_phase and step.status is PlanStatus.PENDING and not step.message:
                 step = replace(step, message=for_this_phase)
             elif step.message and not for_later_phases:
                 for_later_phases = f"it waits for its turn after {step.pod}"
-                if phase.strategy in ONE_BY_ONE:
+                if phase.strategy in SERIAL_STRATEGIES:
                     for_this_phase = for_later_phases
             steps.append(step)
         phases.append(replace(phase, steps=tuple(steps)))
-        if plan.strategy not in ONE_BY_ONE:
+        if plan.strategy not in SERIAL_STRATEGIES:
             for_later_phases = ""  # The phases of a parallel plan do not wait for each other.
     return replace(plan, phases=tuple(phases))
 

@@ -6,13 +6,18 @@ displays them, in one phase with one step for each instance. No decision depends
 """
 
 from holdfast.core.instances.ownership import is_ours
-from holdfast.core.plans.backup_runs import outcome, result_words, run_id, step_state
+from holdfast.core.plans.backup_runs import (
+    describe_backup_result,
+    step_state,
+    summarize_run,
+    task_run_of_try,
+)
 from holdfast.core.plans.derive import PlanInputs, custom_overrides, step_name
-from holdfast.core.records.plan import Phase, Plan, Status, Step
+from holdfast.core.records.backup_runs import BackupResult, ResultCode
+from holdfast.core.records.backup_turns import is_check
+from holdfast.core.records.plan import Phase, Plan, PlanStatus, Step
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.runs import Result, ResultCode
-from holdfast.core.records.step_status import any_plan_tasks, serves, turn_status
-from holdfast.core.records.turns import is_check
+from holdfast.core.records.step_status import any_plan_tasks, is_instance_serving, turn_status
 from holdfast.service.model import PlanSpec
 
 MAX_ERRORS = 20
@@ -35,67 +40,69 @@ def backup_plan(inputs: PlanInputs, spec: PlanSpec) -> Plan:
             results[name] = run.result(inputs.results.get((spec.name, name)))
     _, backup_spec = inputs.service.backups[task_name]
     # With `member`, the backup of one instance has the data of all instances.
-    summary = outcome(results, for_all=bool(backup_spec.member))
+    summary = summarize_run(results, for_all=bool(backup_spec.member))
 
     steps = []
     for name in names:
-        status: Status | None
+        status: PlanStatus | None
         if run is None:
-            status, message = Status.PENDING, ""
+            status, message = PlanStatus.PENDING, ""
         elif name not in results:
-            status, message = Status.COMPLETE, f"it is not in run {run.number}"
+            status, message = PlanStatus.COMPLETE, f"it is not in run {run.number}"
         else:
             status, message = step_state(run, results[name], summary)
         if status is None:
-            status, message = _open_step(inputs, spec.name, name, task_name, results[name])
+            status, message = _state_of_open_step(inputs, spec.name, name, task_name, results[name])
         steps.append(Step(step_name(name, tasks), name, tasks, status, message))
 
-    failed = {step.pod for step in steps if step.status is Status.ERROR}
+    failed = {step.pod for step in steps if step.status is PlanStatus.ERROR}
     errors = [
-        f"{name}: {result_words(result)}" for name, result in summary.missing() if name in failed
+        f"{name}: {describe_backup_result(result)}"
+        for name, result in summary.failed_instances()
+        if name in failed
     ]
-    overrides = custom_overrides(inputs.orders, spec.name)
+    overrides = custom_overrides(inputs.plan_overrides, spec.name)
     is_paused = phase_spec.name in overrides.phases
-    phase = Phase(phase_spec.name, phase_spec.strategy, tuple(steps), is_paused, passes=True)
+    phase = Phase(phase_spec.name, phase_spec.strategy, tuple(steps), is_paused, skips_failing=True)
     shown_errors = tuple(errors[:MAX_ERRORS])
     return Plan(spec.name, spec.strategy, (phase,), shown_errors, overrides.interrupted)
 
 
-def _open_step(
-    inputs: PlanInputs, plan_name: str, name: str, task_name: str, result: Result
-) -> tuple[Status, str]:
+def _state_of_open_step(
+    inputs: PlanInputs, plan_name: str, name: str, task_name: str, result: BackupResult
+) -> tuple[PlanStatus, str]:
     """Return the status and the message for an instance that has its turn, or waits for it."""
     pod = inputs.pods.get(name)
     if result.code is ResultCode.RUNNING and pod is not None and pod.tasks:
-        return _state_during_turn(inputs, pod, task_name, run_id(plan_name, result))
+        return _state_during_turn(inputs, pod, task_name, task_run_of_try(plan_name, result))
 
     history = inputs.results.get((plan_name, name))
     if history is not None and history.running is not None:
-        return Status.PENDING, f"it is still busy with run {history.running.run}"
+        return PlanStatus.PENDING, f"it is still busy with run {history.running.run}"
     if not _is_serving(inputs, pod):
         # During an adoption, dcos-commons or Marathon may still run the instance.
         condition = "serves again" if pod is None or is_ours(pod) else "is adopted"
-        return Status.DELAYED, f"it has its turn when {name} {condition}"
+        return PlanStatus.DELAYED, f"it has its turn when {name} {condition}"
     # The server was stopped for a backup that then failed, so the schedule spares it for a while.
     if history is not None and inputs.now < history.rests_until and history.in_vain:
-        return Status.PENDING, "the schedule does not stop it again so soon after a failure"
-    return Status.PENDING, ""
+        return PlanStatus.PENDING, "the schedule does not stop it again so soon after a failure"
+    return PlanStatus.PENDING, ""
 
 
 def _state_during_turn(
     inputs: PlanInputs, pod: Pod, task_name: str, task_run: str
-) -> tuple[Status, str]:
+) -> tuple[PlanStatus, str]:
     """Return the status and the message for an instance that has its turn.
 
-    `task_run` is the mark (`Task.run`) that the backup task gets in this turn.
+    `task_run` is the mark (`Task.plan_run`) that the backup task gets in this turn.
     """
     status = turn_status(inputs.spec_of(pod), pod, task_name, task_run)
-    message = inputs.reasons.get(pod.name, "") if status is not Status.STARTED else ""
+    message = inputs.reasons.get(pod.name, "") if status is not PlanStatus.STARTED else ""
     task = pod.task(task_name)
-    if task is not None and task.live and is_check(task.run):
+    if task is not None and task.live and is_check(task.plan_run):
         message = "its repository is checked first, while it serves"
-    if status is Status.PENDING:
-        status = Status.PREPARED  # PENDING would suggest that it still waits for its turn.
+    if status is PlanStatus.PENDING:
+        status = PlanStatus.PREPARED  # PENDING would suggest that it still waits for its turn.
     return status, message
 
 
@@ -104,4 +111,4 @@ def _is_serving(inputs: PlanInputs, pod: Pod | None) -> bool:
     if pod is None or not pod.tasks:
         return False
     planned = any_plan_tasks(inputs.service, pod.type, pod.index)
-    return serves(inputs.spec_of(pod), pod, planned)
+    return is_instance_serving(inputs.spec_of(pod), pod, planned)

@@ -12,7 +12,7 @@ plan is responsible for them. It has one phase for each pod instance that needs 
 
 from collections.abc import Iterable, Mapping
 
-from holdfast.core.instances.pod_plans import REPLACE, replace_steps, single_status
+from holdfast.core.instances.pod_plans import REPLACE_PLAN, replace_steps, status_of_tasks
 from holdfast.core.plans.derive import (
     RECOVERY,
     RESTORE,
@@ -22,9 +22,14 @@ from holdfast.core.plans.derive import (
     step_name,
 )
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.plan import Phase, Plan, Status, Step
+from holdfast.core.records.plan import Phase, Plan, PlanStatus, Step
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.step_status import any_plan_tasks, planned_tasks, recovery_status, unwell
+from holdfast.core.records.step_status import (
+    any_plan_tasks,
+    planned_tasks,
+    recovery_status,
+    tasks_to_recover,
+)
 from holdfast.service.model import Goal, PodSpec, Strategy
 
 _NO_OVERRIDES = PlanOverrides(RECOVERY)
@@ -40,11 +45,11 @@ def recovery_plan(inputs: PlanInputs, open_phases: Mapping[str, Phase] | None = 
     phase, which must not seem complete while it would block the recovery from the next failure. So
     a paused phase without work is shown without steps.
     """
-    overrides = inputs.orders.get(RECOVERY, _NO_OVERRIDES)
+    overrides = inputs.plan_overrides.get(RECOVERY, _NO_OVERRIDES)
     paused_names = overrides.phases
     finished = {}
     if not overrides.interrupted:
-        recovered = inputs.finished.under(inputs.target_id).recovery
+        recovered = inputs.finished.for_target(inputs.target_id).recovery
         finished = {name: old for name, old in recovered.items() if old.name not in paused_names}
 
     phases = []
@@ -64,23 +69,23 @@ def recovery_phase(inputs: PlanInputs, name: str) -> Phase | None:
     pod = inputs.pods.get(name)
     if pod is None:
         return None
-    overrides = inputs.orders.get(RECOVERY, _NO_OVERRIDES)
+    overrides = inputs.plan_overrides.get(RECOVERY, _NO_OVERRIDES)
     message = inputs.reasons.get(name, "")
     replacement = replace_steps(inputs.service, pod)
     if replacement:
-        phase_name = f"{RESTORE if pod.source else REPLACE} {name}"
+        phase_name = f"{RESTORE if pod.restore_source else REPLACE_PLAN} {name}"
         steps = _replacement_steps(inputs, pod, replacement, message)
         return Phase(phase_name, Strategy.SERIAL, steps, phase_name in overrides.phases)
 
     tasks = _tasks_to_recover(inputs, pod)
     if tasks:
         status = recovery_status(pod, tasks, inputs.now)
-    elif pod.restart:
+    elif pod.pending_restart:
         tasks = _live_servers(inputs.spec_of(pod), pod)
         if not tasks:
             return None
-        status = Status.PENDING
-        message = message or f"it waits for its turn: {pod.restart}"
+        status = PlanStatus.PENDING
+        message = message or f"it waits for its turn: {pod.pending_restart}"
     else:
         return None
     status = prepared_if_awaiting_offer(inputs, name, tasks, status)
@@ -96,9 +101,9 @@ def _replacement_steps(
     spec = inputs.service.pod(pod.type)
     steps = []
     for tasks in tasks_by_step:
-        status = single_status(spec, pod, tasks, "", inputs.now)  # "" accepts a task of any run.
+        status = status_of_tasks(spec, pod, tasks, "", inputs.now)  # "" accepts a task of any run.
         status = prepared_if_awaiting_offer(inputs, pod.name, tasks, status)
-        message = "" if status is Status.COMPLETE else why_waiting
+        message = "" if status is PlanStatus.COMPLETE else why_waiting
         steps.append(Step(step_name(pod.name, tasks), pod.name, tasks, status, message))
     return tuple(steps)
 
@@ -110,16 +115,18 @@ def _tasks_to_recover(inputs: PlanInputs, pod: Pod) -> tuple[str, ...]:
     task that was deployed in the instance, until that task has reached its goal again.
     """
     not_redone: list[str] = []
-    if pod.deployed is not None:
+    if pod.deployed_config_id is not None:
         # Spared tasks count as done without a launch.
-        done = {task.name for task in pod.tasks if task.reached is not None}.union(pod.spared)
+        done = {task.name for task in pod.tasks if task.goal_reached_under is not None}.union(
+            pod.tasks_counted_as_done
+        )
         for name in planned_tasks(inputs.service, pod.type, pod.index):
             if name not in done and name in inputs.deployed_tasks(pod):
                 not_redone.append(name)
     failed: tuple[str, ...] = ()
     if not all(task.available for task in pod.tasks):
         planned = any_plan_tasks(inputs.service, pod.type, pod.index)
-        failed = unwell(inputs.spec_of(pod), pod, planned, forced_tasks(inputs, pod))
+        failed = tasks_to_recover(inputs.spec_of(pod), pod, planned, forced_tasks(inputs, pod))
     return tuple(dict.fromkeys([*failed, *not_redone]))
 
 

@@ -13,10 +13,10 @@ from collections.abc import Collection, Iterable, Iterator
 from sortedcontainers import SortedSet
 
 from holdfast.core.disruption.disruption_budget import DownInstances
-from holdfast.core.disruption.stop_rules import Action
+from holdfast.core.disruption.stop_rules import StopAction
 from holdfast.core.plans.progress import ProgressTracker
 from holdfast.core.plans.work_queue import wanted_pod
-from holdfast.core.records.causes import RESIZES
+from holdfast.core.records.causes import RESIZE_CODES
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.service.instance_names import type_and_index, type_of
@@ -34,19 +34,19 @@ class DueStops:
         """Knows which instances do not serve."""
         self._outdated: set[str] = set()
         """The instances whose entries in `_due` may be wrong."""
-        self._due: dict[tuple[str, Action], SortedSet[str]] = defaultdict(
+        self._due: dict[tuple[str, StopAction], SortedSet[str]] = defaultdict(
             lambda: SortedSet(key=type_and_index)
         )
         """The names of the due instances, sorted by index, for each pod type and reason."""
 
-    def changed(self, names: Iterable[str]) -> None:
+    def mark_changed(self, names: Iterable[str]) -> None:
         """Mark instances whose record, or whose turn in the deploy plan, has changed.
 
         Their entries are recomputed by `refresh`, or else before the next answer.
         """
         self._outdated.update(names)
 
-    def of(self, pod_type: str, reason: Action) -> Collection[str]:
+    def instances_due(self, pod_type: str, reason: StopAction) -> Collection[str]:
         """Return the instances of the type that are due to stop for that reason, by index."""
         self.refresh(list(self._outdated))
         return self._due[pod_type, reason]
@@ -63,18 +63,18 @@ class DueStops:
             for reason in reasons:
                 self._due[type_of(name), reason].add(name)
 
-    def _reasons_to_stop(self, pod: Pod) -> Iterator[Action]:
+    def _reasons_to_stop(self, pod: Pod) -> Iterator[StopAction]:
         """Yield each reason for which a leader must wait for the stop of this instance."""
-        if not pod.has_live_tasks or pod.stops_serving or self._down.fails(pod.name):
+        if not pod.has_live_tasks or pod.stops_serving or self._down.is_not_serving(pod.name):
             return
         if pod.reservation is not None and pod.reservation.hostname in self._ledger.cordons:
-            yield Action.CORDON  # Its host is in maintenance, so no plan works on the instance.
+            yield StopAction.CORDON  # Its host is in maintenance, so no plan works on the instance.
             return
         if self._progress.is_next_to_deploy(pod.type, pod.index):
-            yield Action.UPDATE
-        if pod.restart is not None:
+            yield StopAction.UPDATE
+        if pod.pending_restart is not None:
             # The resize of a leader waits for each pending restart. Other restarts of a leader do
             # not wait for a resize, because a resize may wait for free space for ever.
-            yield Action.RESIZE
-            if pod.restart.code not in RESIZES:
-                yield Action.PENDING_RESTART
+            yield StopAction.RESIZE
+            if pod.pending_restart.code not in RESIZE_CODES:
+                yield StopAction.PENDING_RESTART

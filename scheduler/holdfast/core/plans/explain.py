@@ -16,15 +16,15 @@ from typing import overload
 from immutables import Map
 
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.instances.requirement import Reason, WorkResult
+from holdfast.core.instances.requirement import WaitReason, WorkResult
 from holdfast.core.offers.quotas import QuotaLimits
-from holdfast.core.offers.revive import Demand
-from holdfast.core.placement.constraints import Refusal, first_refusal, rule_of
+from holdfast.core.offers.revive import OfferDemand
+from holdfast.core.placement.constraints import Refusal, first_refusal, rule_of_refusal
 from holdfast.core.plans.derive import PlanInputs
 from holdfast.core.plans.derive_all import all_plans
-from holdfast.core.records.index import Peers
+from holdfast.core.records.index import PeerLocations
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.plan import Plan, Status
+from holdfast.core.records.plan import Plan, PlanStatus
 from holdfast.core.records.pods import Pod
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
@@ -66,7 +66,7 @@ class Explanation:
 class WaitEntry:
     """The facts about one waiting instance, from which its explanation is composed."""
 
-    reason: Reason
+    reason: WaitReason
     """The coordinator's reason."""
     refusals: Refusals
     """Why each agent does not fit. Many instances share one such mapping."""
@@ -79,10 +79,10 @@ class WaitEntry:
     epoch. None if it only waits for its turn."""
 
 
-class Waits:
+class WaitingInstances:
     """The record of why instances wait. It also reports which instances need offers."""
 
-    def __init__(self, ledger: Ledger, demand: Demand) -> None:
+    def __init__(self, ledger: Ledger, demand: OfferDemand) -> None:
         self._ledger = ledger
         """The records of the service."""
         self._demand = demand
@@ -90,12 +90,12 @@ class Waits:
         self._entries: Map[str, WaitEntry] = Map()
         """The entry of each waiting instance. The map is immutable, so views can share it."""
 
-    def note(self, name: str, result: WorkResult, now: float) -> None:
+    def record_decision(self, name: str, result: WorkResult, now: float) -> None:
         """Record the coordinator's latest decision on the instance."""
         if result.reason is None:
-            self.goes_on(name)
+            self.end_wait(name)
             return
-        requirement = result.wanted
+        requirement = result.requirement
         previous = self._entries.get(name)
         refusals = previous.refusals if previous is not None else _NO_REFUSALS
         needs_resources = requirement is not None or result.reason.needs_room
@@ -110,16 +110,16 @@ class Waits:
         self._entries = self._entries.set(name, entry)
 
         if requirement is None:
-            self._demand.need(name, None)
+            self._demand.set_need(name, None)
             return
         # A new key causes a REVIVE. So the key changes with each launch, and with the reason.
         pod = self._ledger.pods.get(name)
-        last_launch = max((task.launched for task in pod.tasks), default=0.0) if pod else 0.0
+        last_launch = max((task.launched_at for task in pod.tasks), default=0.0) if pod else 0.0
         key = f"{name} {','.join(tasks)} @{last_launch}: {result.reason.text}"
         # An instance with replicated volumes may be failing over to another agent.
-        self._demand.need(name, key, urgent=requirement.spec.data_outlives_agent)
+        self._demand.set_need(name, key, urgent=requirement.spec.data_outlives_agent)
 
-    def refused(self, refusals_by_instance: Mapping[str, Refusals]) -> None:
+    def record_refusals(self, refusals_by_instance: Mapping[str, Refusals]) -> None:
         """Add the refusals from the latest offers to the entries of the waiting instances."""
         # Thousands of instances may share one old and one new mapping, and then share the merged
         # mapping too. The value also holds the old mapping, so that its `id` is not reused.
@@ -136,16 +136,16 @@ class Waits:
             _, merged = cache[key]
             self._entries = self._entries.set(name, replace(entry, refusals=merged))
 
-    def goes_on(self, name: str) -> None:
+    def end_wait(self, name: str) -> None:
         """Record that the instance no longer waits."""
         if name in self._entries:
             self._entries = self._entries.delete(name)
-        self._demand.need(name, None)
+        self._demand.set_need(name, None)
 
-    def nobody_waits(self) -> None:
+    def end_all_waits(self) -> None:
         """Record that no instance waits any more."""
         for name in list(self._entries):
-            self.goes_on(name)
+            self.end_wait(name)
 
     def explanations(
         self,
@@ -158,11 +158,11 @@ class Waits:
         """Return a snapshot of all explanations. `Explanations` describes the arguments."""
         return Explanations(self._entries, down, now, quotas, absent, make_room)
 
-    def starting(self) -> Mapping[str, float]:
+    def starting_since(self) -> Mapping[str, float]:
         """Return a snapshot of `WaitEntry.since` for the instances that are trying to start."""
         return _StartingSince(self._entries)
 
-    def sought(self) -> Mapping[str, Collection[str]]:
+    def tasks_awaiting_offer(self) -> Mapping[str, Collection[str]]:
         """Return a snapshot of `WaitEntry.tasks` for all waiting instances."""
         return _TasksAwaitingOffer(self._entries)
 
@@ -223,7 +223,9 @@ class AbsentAgents:
             is_gone = any(task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks)
             if pod.reservation is not None and not is_gone:
                 reservations[name] = pod.reservation
-        peers = Peers({name: at for name, at in reservations.items() if type_of(name) == pod_type})
+        peers = PeerLocations(
+            {name: at for name, at in reservations.items() if type_of(name) == pod_type}
+        )
         # A host may be back under another agent id.
         reachable_hosts = {
             reservation.hostname
@@ -269,8 +271,8 @@ class Explanations(Mapping[str, Explanation]):
 
     def __getitem__(self, name: str) -> Explanation:
         entry = self._entries[name]
-        reason = entry.reason.words(self._down, name, self._now)
-        why_quota_blocks = self._quotas.hold_up(name) if entry.needs_resources else None
+        reason = entry.reason.describe(self._down, name, self._now)
+        why_quota_blocks = self._quotas.why_blocked(name) if entry.needs_resources else None
         if why_quota_blocks:
             return Explanation(f"{reason}; {why_quota_blocks}", entry.refusals)
         if entry.tasks and self._absent.is_unplaced(name):
@@ -322,7 +324,7 @@ def _summarize_refusals(refusals: Iterable[str]) -> str:
     """
     by_rule: dict[str, list[str]] = {}
     for refusal in refusals:
-        by_rule.setdefault(rule_of(refusal), []).append(refusal)
+        by_rule.setdefault(rule_of_refusal(refusal), []).append(refusal)
 
     def sort_key(rule: str) -> tuple[bool, int]:
         is_constraint = ":" in rule
@@ -337,7 +339,7 @@ def _summarize_refusals(refusals: Iterable[str]) -> str:
     return "; ".join(phrases) + more
 
 
-def first_down(
+def describe_down_instances(
     down: Mapping[str, Sequence[str]],
     serves: Mapping[str, bool],
     pods: Mapping[str, Pod],
@@ -367,7 +369,7 @@ def first_down(
     return descriptions
 
 
-class Reasons(Mapping[str, str]):
+class WaitReasons(Mapping[str, str]):
     """The one-line reason of each waiting instance, without the refusals of the agents."""
 
     def __init__(self, explanations: Explanations) -> None:
@@ -441,7 +443,7 @@ class LazyPlans(Sequence[Plan]):
         return len(self._plans)
 
 
-class InTurn(Mapping[str, Explanation]):
+class ExplanationsWithPlanTurns(Mapping[str, Explanation]):
     """The explanations, including the instances that only wait for their turn in the deploy plan.
 
     The coordinator has no reason for such an instance, so the message of its plan step is used.
@@ -457,7 +459,7 @@ class InTurn(Mapping[str, Explanation]):
     def _combined(self) -> Mapping[str, Explanation]:
         combined = {}
         for step in self._plans[0].steps():
-            if step.status is Status.PENDING and step.message:
+            if step.status is PlanStatus.PENDING and step.message:
                 combined[step.pod] = Explanation(step.message, {})
         combined.update(self._explanations)
         return combined

@@ -18,13 +18,13 @@ also applies the new definition. If it cannot, its reply says so.
 import shlex
 
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.instances.availability import fails_as_it_is, is_broken
-from holdfast.core.plans.claims import is_recoverys, why_plan_paused
+from holdfast.core.instances.availability import has_never_come_up, is_old_definition_failing
+from holdfast.core.plans.jobs import is_filling_new_volumes, why_plan_paused
 from holdfast.core.plans.progress import ProgressTracker
 from holdfast.core.plans.waiters import Waiters
 from holdfast.core.plans.work_queue import wanted_pod
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.pods import Pod
 from holdfast.service.instance_names import type_of
 
@@ -49,22 +49,22 @@ class FailingFirst:
 
         The deploy plan itself then checks pauses, canaries and the order of its phases.
         """
-        if not self._gate.down.fails(pod.name):
+        if not self._gate.down.is_not_serving(pod.name):
             # A leader is usually updated last. But while it is unready, no other instance can stop.
-            is_updated_last = pod.name in self._ledger.last
+            is_updated_last = pod.name in self._ledger.updated_last
             return is_updated_last and self._is_unready_among_ready(pod, now)
-        if is_broken(self._ledger, pod):
+        if has_never_come_up(self._ledger, pod):
             return True  # The instance never came up with its definition, so recovery cannot help.
-        is_in_crash_loop = fails_as_it_is(self._ledger, pod, now)
+        is_in_crash_loop = is_old_definition_failing(self._ledger, pod, now)
         if not is_in_crash_loop:
             return False
         # The instance has run well before. It keeps its definition while the new one fails too.
         self._waiters.for_other_instances.add(pod.name)
-        return self._gate.other_failure(pod.name) is None
+        return self._gate.update_failure_of_other(pod.name) is None
 
     def _is_unready_among_ready(self, pod: Pod, now: float) -> bool:
         """Return whether the instance fails its readiness check, but not all of its type do."""
-        unready = {name for name in self._gate.unready(now) if type_of(name) == pod.type}
+        unready = {name for name in self._gate.unready_instances(now) if type_of(name) == pod.type}
         return pod.name in unready and len(unready) < self._ledger.service.pod(pod.type).count
 
     def why_keeps_old_definition(self, name: str) -> str | None:
@@ -76,19 +76,19 @@ class FailingFirst:
         if not self._progress.has_plans:
             return None
         pod = wanted_pod(self._ledger, name)
-        if pod is None or not pod.tasks or is_recoverys(self._ledger, name):
+        if pod is None or not pod.tasks or is_filling_new_volumes(self._ledger, name):
             return None
-        runs_target = self._ledger.asks_as_target(pod.type)(pod.launched_with)
+        runs_target = self._ledger.comparison_with_target(pod.type)(pod.launched_with)
         if runs_target:
             return None
 
         # This is the deploy plan with only the steps of this instance.
         plan, candidates = self._progress.shares(pod.type, pod.index, out_of_turn=True)[0]
-        open_phases = [phase for phase in plan.phases if phase.status is not Status.COMPLETE]
+        open_phases = [phase for phase in plan.phases if phase.status is not PlanStatus.COMPLETE]
         if not open_phases:
             return None
         if candidates:
-            return self._gate.other_failure(name)
+            return self._gate.update_failure_of_other(name)
         pause = why_plan_paused([(plan, candidates)])
         if pause is not None:
             return pause.text

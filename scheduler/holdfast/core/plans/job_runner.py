@@ -11,23 +11,23 @@ permitted stop is stored at once. A launch needs an offer, so the runner only re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from holdfast.core.disruption.cordon import rest_reason
+from holdfast.core.disruption.cordon import maintenance_stop_cause
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.disruption.stop_rules import Action, StopRequest
-from holdfast.core.instances.activity import obstacle
-from holdfast.core.instances.activity_table import NEW_DATA, Activity
-from holdfast.core.instances.requirement import Reason, Requirement, WorkResult
+from holdfast.core.disruption.stop_rules import StopAction, StopRequest
+from holdfast.core.instances.activity import why_blocked
+from holdfast.core.instances.activity_table import NEW_DATA_ACTIVITIES, Activity
+from holdfast.core.instances.requirement import Requirement, WaitReason, WorkResult
 from holdfast.core.offers.headroom import Headroom
-from holdfast.core.plans.actions import KeepWaiting, Move, StartTasks, Stop, next_action
-from holdfast.core.plans.claims import Job, jobs_of, why_definition_unconfirmed, why_plan_paused
+from holdfast.core.plans.actions import KeepWaiting, NextAction, StartTasks, StopTasks, next_action
 from holdfast.core.plans.derive import DECOMMISSION
 from holdfast.core.plans.due_stops import DueStops
-from holdfast.core.plans.progress import Share
+from holdfast.core.plans.jobs import PlanJob, jobs_of, why_definition_unconfirmed, why_plan_paused
+from holdfast.core.plans.progress import PlanShare
 from holdfast.core.plans.starting import TaskStarter
 from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.plans.waiters import Waiters
 from holdfast.core.plans.work_queue import LEAVING_RANK, Rank, WorkQueue
-from holdfast.core.records.kept_kind import fitted
+from holdfast.core.records.kept_volume_kind import spec_for_instance
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.pods import Pod
@@ -80,22 +80,22 @@ class JobRunner:
         """Knows which instances must stop before the leader of their pod type."""
 
     def run_jobs(
-        self, rank: Rank, name: str, pod: Pod | None, shares: Sequence[Share], now: float
+        self, rank: Rank, name: str, pod: Pod | None, shares: Sequence[PlanShare], now: float
     ) -> WorkResult:
         """Carry out the first possible action. Return why the instance waits, and any requirement.
 
         `shares` has each plan's steps for the instance. `pod` is None if it has no record yet.
         """
-        first_reason: Reason | None = None
+        first_reason: WaitReason | None = None
         jobs = jobs_of(self._ledger, name, shares)
         if shares and rank != LEAVING_RANK:
             why = why_definition_unconfirmed(self._ledger, pod)
             if why is not None:
-                first_reason = Reason(why)
+                first_reason = WaitReason(why)
                 jobs = [job for job in jobs if job.is_online_backup]
         launched_as = None  # The pod as it runs, with the actual kinds and sizes of its volumes.
         if jobs and pod is not None and pod.tasks:
-            launched_as = fitted(self._ledger, self._ledger.spec_of(pod), name)
+            launched_as = spec_for_instance(self._ledger, self._ledger.spec_of(pod), name)
 
         for number, job in enumerate(jobs):
             action = next_action(job.work, pod, launched_as, now)
@@ -106,28 +106,30 @@ class JobRunner:
 
             if isinstance(action, KeepWaiting):
                 hint = _SKIP_STEP_HINT.format(name) if rank == LEAVING_RANK and action.until else ""
-                first_reason = first_reason or Reason(action.reason + hint, action.until)
-            elif isinstance(action, Stop):
+                first_reason = first_reason or WaitReason(action.reason + hint, action.until)
+            elif isinstance(action, StopTasks):
                 assert pod is not None
                 why_denied = self._stop_for_job(rank, job, pod, action, now)
                 if why_denied is None:
-                    return WorkResult(Reason(f"it is being stopped: {action.reason}"))
+                    return WorkResult(WaitReason(f"it is being stopped: {action.reason}"))
                 first_reason = first_reason or why_denied
             elif isinstance(action, StartTasks):
                 result = self._starter.request_start(job, name, pod, action, now)
-                if result.wanted is None:
+                if result.requirement is None:
                     first_reason = first_reason or result.reason
                 elif job is jobs[-1] or pod is None or action.join:
                     return result
                 else:
                     later_jobs = jobs[number + 1 :]
-                    wanted = self._with_fallback(result.wanted, later_jobs, pod, launched_as, now)
-                    return replace(result, wanted=wanted)
+                    wanted = self._with_fallback(
+                        result.requirement, later_jobs, pod, launched_as, now
+                    )
+                    return replace(result, requirement=wanted)
 
         return WorkResult(
             first_reason
             or self._stopper.why_unneeded_tasks_run(name)
-            or self._readiness.reason(pod)
+            or self._readiness.wait_reason(pod)
             or why_plan_paused(shares)
         )
 
@@ -139,49 +141,53 @@ class JobRunner:
         """
         move = self._ledger.moves.get(pod.name)
         if move is not None and move.phase is MovePhase.STOPPED:
-            until = "it has moved" if move.reattaches(pod) else "it is copied"
-            return WorkResult(Reason(f"it is stopped until {until} to {move.target_host}"))
+            until = "it has moved" if move.only_reattaches(pod) else "it is copied"
+            return WorkResult(WaitReason(f"it is stopped until {until} to {move.target_host}"))
 
         reservation = pod.reservation
         if reservation is None or reservation.hostname not in self._ledger.cordons:
             return None
-        cause = rest_reason(reservation.hostname)
+        cause = maintenance_stop_cause(reservation.hostname)
         live_names = tuple(task.name for task in pod.tasks if task.live)
         if not live_names:
-            return WorkResult(Reason(f"{cause} and starts again when that ends"))
-        if any(task.live and task.stopping is None for task in pod.tasks):
-            request = StopRequest(Action.CORDON, pod, live_names, cause)
+            return WorkResult(WaitReason(f"{cause} and starts again when that ends"))
+        if any(task.live and task.stop_cause is None for task in pod.tasks):
+            request = StopRequest(StopAction.CORDON, pod, live_names, cause)
             why_denied = self._try_stop(rank, request, now)
             if why_denied is not None:
                 return WorkResult(why_denied)
-        return WorkResult(Reason(f"it is being stopped: {cause}"))
+        return WorkResult(WaitReason(f"it is being stopped: {cause}"))
 
     def _stop_for_job(
-        self, rank: Rank, job: Job, pod: Pod, stop: Stop, now: float
-    ) -> Reason | None:
+        self, rank: Rank, job: PlanJob, pod: Pod, stop: StopTasks, now: float
+    ) -> WaitReason | None:
         """Call `_try_stop` for a job. The gate also checks that the launch after it can work."""
         next_launch = job.requirement(pod.name, StartTasks(job.work.tasks))
-        request = StopRequest(job.gate_action(stop), pod, stop.tasks, stop.reason, then=next_launch)
+        request = StopRequest(
+            job.gate_action(stop), pod, stop.tasks, stop.reason, next_launch=next_launch
+        )
         return self._try_stop(rank, request, now)
 
-    def _try_stop(self, rank: Rank, request: StopRequest, now: float) -> Reason | None:
+    def _try_stop(self, rank: Rank, request: StopRequest, now: float) -> WaitReason | None:
         """Stop the tasks and return None if the gate allows it. Otherwise return why it denies."""
         pod = request.pod
-        may_lead = pod.name in self._gate.leaders.known.weights
+        may_lead = pod.name in self._gate.leaders.current_roles.stop_weights
         if may_lead:
             # A leader stops after the other instances that must stop for the same reason.
-            request.ahead = self._due_stops.of(pod.type, request.action)
-        denial = self._gate.denial(request, now)
+            request.due_to_stop = self._due_stops.instances_due(pod.type, request.action)
+        denial = self._gate.check_stop(request, now)
         if denial is not None:
             return self._waiters.on_stop_denied(rank, pod, denial, now)
-        self._stopper.stop(pod, Stop(tuple(request.tasks), request.reason))
+        self._stopper.stop(pod, StopTasks(tuple(request.tasks), request.reason))
         # The next decision in the same step must already count this instance as down.
-        self._gate.down.note(pod.name, now)
-        self._due_stops.changed((pod.name,))
+        self._gate.down.update(pod.name, now)
+        self._due_stops.mark_changed((pod.name,))
         self._queue.charge_stop()
         return None
 
-    def _wait_of_leaving_step(self, job: Job, pod: Pod, action: Move) -> KeepWaiting | None:
+    def _wait_of_leaving_step(
+        self, job: PlanJob, pod: Pod, action: NextAction
+    ) -> KeepWaiting | None:
         """Return a wait if another operation blocks the decommission job. Otherwise return None.
 
         A server that has run before may always start again.
@@ -190,13 +196,13 @@ class JobRunner:
         if all(pod.task(name) and not job.work.spec.ends(name) for name in tasks):
             return None
         # A replacement or restore is no obstacle here. `decommission_share` has put it first.
-        why = obstacle(self._ledger, Activity.LAST_STEPS, pod.name, but=NEW_DATA)
+        why = why_blocked(self._ledger, Activity.LAST_STEPS, pod.name, ignored=NEW_DATA_ACTIVITIES)
         return KeepWaiting(f"plan {DECOMMISSION} waits: {why}") if why else None
 
     def _with_fallback(
         self,
         requirement: Requirement,
-        later_jobs: Iterable[Job],
+        later_jobs: Iterable[PlanJob],
         pod: Pod,
         launched_as: PodSpec | None,
         now: float,
@@ -206,18 +212,18 @@ class JobRunner:
         The fallback is the launch that recovery would make. So if the agent has no room for the new
         definition, the instance starts with its old definition and does not stay down.
         """
-        if not self._headroom.grows(pod, requirement.spec):
+        if not self._headroom.must_grow(pod, requirement.spec):
             return requirement
         for job in later_jobs:
             if not job.work.is_recovery:
                 continue
             action = next_action(job.work, pod, launched_as, now)
             if isinstance(action, StartTasks) and not action.join:
-                fallback = self._starter.request_start(job, pod.name, pod, action, now).wanted
-                return replace(requirement, otherwise=fallback)
+                fallback = self._starter.request_start(job, pod.name, pod, action, now).requirement
+                return replace(requirement, fallback=fallback)
         return requirement
 
 
-def _is_resize(job: Job, action: Move) -> bool:
+def _is_resize(job: PlanJob, action: NextAction) -> bool:
     """Return whether the action stops the instance in order to resize a volume."""
-    return isinstance(action, Stop) and job.gate_action(action) is Action.RESIZE
+    return isinstance(action, StopTasks) and job.gate_action(action) is StopAction.RESIZE

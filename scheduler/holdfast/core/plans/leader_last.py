@@ -13,13 +13,13 @@ from collections.abc import Mapping, Sequence
 from holdfast.core.instances.availability import is_down
 from holdfast.core.plans.derive import (
     PlanInputs,
-    deploy_orders,
+    deploy_overrides,
     deploy_spec,
     instance_steps,
     phase_aim,
 )
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import PhaseSpec
 
@@ -59,7 +59,7 @@ def _is_late_enough(name: str, updated_last: Sequence[str], weights: Mapping[str
 def _may_postpone(ledger: Ledger, inputs: PlanInputs, name: str) -> bool:
     """Return whether the instance serves, and its steps of the update may move to the end."""
     pod = ledger.pods.get(name)
-    is_wanted = ledger.rank(name) is not None
+    is_wanted = ledger.position_if_wanted(name) is not None
     if pod is None or not pod.tasks or not is_wanted or is_down(ledger, pod):
         return False
     plan = deploy_spec(inputs.service, inputs.updating)
@@ -67,20 +67,20 @@ def _may_postpone(ledger: Ledger, inputs: PlanInputs, name: str) -> bool:
     if any(has_fixed_order(phase) for phase in phases):
         return False
     # An operator releases the canaries of a phase one by one, so they must stay its first steps.
-    overrides = deploy_orders(inputs)
+    overrides = deploy_overrides(inputs)
     if any(overrides.has_waiting_canary(phase.name) for phase in phases):
         return False
     # The update must have work for the instance, and none of that work may be under way.
-    return _open_statuses(inputs, phases, pod.index) == {Status.PENDING}
+    return _open_statuses(inputs, phases, pod.index) == {PlanStatus.PENDING}
 
 
-def _open_statuses(inputs: PlanInputs, phases: Sequence[PhaseSpec], index: int) -> set[Status]:
+def _open_statuses(inputs: PlanInputs, phases: Sequence[PhaseSpec], index: int) -> set[PlanStatus]:
     """Return the statuses other than COMPLETE that the instance's steps have in these phases."""
-    overrides = deploy_orders(inputs)
+    overrides = deploy_overrides(inputs)
     statuses = set()
     for phase in phases:
         spec = inputs.service.pod(phase.pod)
         aim = phase_aim(inputs, phase, overrides, is_custom=False)
         for step in instance_steps(inputs, phase, spec, overrides, aim, index):
             statuses.add(step.status)
-    return statuses - {Status.COMPLETE}
+    return statuses - {PlanStatus.COMPLETE}

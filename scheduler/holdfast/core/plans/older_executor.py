@@ -11,7 +11,7 @@ upgraded, so it may be of an older release. A task that needs a newer feature ne
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from holdfast.core.launch.executor_release import lacks_for, release_of
+from holdfast.core.launch.executor_release import missing_features_for, release_of
 from holdfast.core.records.pods import Pod
 from holdfast.service.model import PodSpec
 
@@ -28,11 +28,11 @@ class MissingFeatures:
     """The tasks that must wait, if the instance does not restart."""
 
 
-NO_LACK = MissingFeatures()
+NOTHING_MISSING = MissingFeatures()
 """The result for a launch that the executor does not hinder."""
 
 
-def executor_lack(
+def missing_executor_features(
     pod: Pod,
     launched_as: PodSpec | None,
     spec: PodSpec,
@@ -47,14 +47,14 @@ def executor_lack(
     for the recovery plan.
     """
     if not pod.has_live_tasks or release_of(pod.executor).lacks_nothing:
-        return NO_LACK
+        return NOTHING_MISSING
     missing_by_task = {}
     for name in tasks:
-        missing = lacks_for(pod, launched_as, spec, name)
+        missing = missing_features_for(pod, launched_as, spec, name)
         if missing:
             missing_by_task[name] = missing
     if not missing_by_task:
-        return NO_LACK
+        return NOTHING_MISSING
     features = tuple(sorted(set().union(*missing_by_task.values())))
 
     if not run:
@@ -62,7 +62,7 @@ def executor_lack(
         if is_update or not spec.vital_tasks.isdisjoint(tasks):
             return MissingFeatures(features, restarts_instance=True)
     if not _executor_survives(pod, spec, tasks, run):
-        return NO_LACK  # The tasks get a new executor anyway.
+        return NOTHING_MISSING  # The tasks get a new executor anyway.
     # The tasks of a step in a run start together. Recovery starts each task that it can.
     blocked_tasks = tuple(tasks) if run else tuple(missing_by_task)
     return MissingFeatures(features, blocked_tasks=blocked_tasks)
@@ -79,7 +79,7 @@ def _executor_survives(pod: Pod, spec: PodSpec, tasks: Sequence[str], run: str) 
     set_ids = spec.set_ids
     needed_sets = {set_ids[name] for name in tasks}
     for task in pod.tasks:
-        keeps_running = task.live and task.stopping is None and task.name in set_ids
+        keeps_running = task.live and task.stop_cause is None and task.name in set_ids
         if keeps_running and set_ids[task.name] not in needed_sets:
             return True
     return False

@@ -23,7 +23,7 @@ from holdfast.core.plans.derive import (
     PlanInputs,
     custom_overrides,
     custom_specs,
-    deploy_orders,
+    deploy_overrides,
     deploy_spec,
     instance_steps,
     is_backup_plan,
@@ -32,11 +32,18 @@ from holdfast.core.plans.derive import (
 )
 from holdfast.core.plans.derive_recovery import recovery_phase, recovery_plan
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.plan import ONE_BY_ONE, UNDER_WAY, Phase, Plan, Status, Step
+from holdfast.core.records.plan import (
+    LAUNCHED_STATUSES,
+    SERIAL_STRATEGIES,
+    Phase,
+    Plan,
+    PlanStatus,
+    Step,
+)
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PhaseSpec, PlanSpec, Strategy
 
-Share = tuple[Plan, Sequence[Step]]
+PlanShare = tuple[Plan, Sequence[Step]]
 """The share of a plan in one instance: the plan with only that instance's steps, and the candidates
 among them. This is a plain tuple, because several are built for each decision."""
 
@@ -110,7 +117,7 @@ class PhaseProgress:
             self._waiting_canaries.discard(position)
         self._steps[index] = steps
         for number, step in enumerate(steps):
-            if step.status is Status.COMPLETE:
+            if step.status is PlanStatus.COMPLETE:
                 continue
             position = self._position(index, number)
             self._open_steps[position] = step
@@ -132,7 +139,9 @@ class PhaseProgress:
         """
         is_paused = plan_is_paused or self.is_paused
         for step in self.steps_of(index):
-            if step.status is not Status.COMPLETE and (is_paused or step.status not in UNDER_WAY):
+            if step.status is not PlanStatus.COMPLETE and (
+                is_paused or step.status not in LAUNCHED_STATUSES
+            ):
                 return True
         return False
 
@@ -151,7 +160,7 @@ class PhaseProgress:
 
     def candidates_of(self, index: int) -> list[Step]:
         """Return the instance's candidate, as a list of at most one step."""
-        if self.spec.strategy in ONE_BY_ONE:
+        if self.spec.strategy in SERIAL_STRATEGIES:
             first_open = self._first_open()
             if first_open is None or first_open.instance_index != index:
                 return []
@@ -226,7 +235,7 @@ class PlanProgress:
     def _update_newly_done(self, phase: PhaseProgress, index: int) -> None:
         for step in phase.steps_of(index):
             key = (phase.spec.name, step.name)
-            if step.status is Status.COMPLETE and key not in self.overrides.done:
+            if step.status is PlanStatus.COMPLETE and key not in self.overrides.done:
                 self.newly_done.add(key)
             else:
                 self.newly_done.discard(key)
@@ -241,7 +250,7 @@ class PlanProgress:
         if self.overrides.interrupted:
             return []
         open_phases = [phase for phase in self._phases if not phase.is_complete]
-        return open_phases[:1] if self._spec.strategy in ONE_BY_ONE else open_phases
+        return open_phases[:1] if self._spec.strategy in SERIAL_STRATEGIES else open_phases
 
     def full_plan(self) -> Plan:
         """Return the plan with the steps of all instances."""
@@ -264,7 +273,7 @@ class PlanProgress:
                 candidates += phase.candidates_of(index)
         return candidates
 
-    def share(self, pod_type: str, index: int, out_of_turn: bool) -> Share:
+    def share(self, pod_type: str, index: int, out_of_turn: bool) -> PlanShare:
         """Return the plan's share in the instance.
 
         With `out_of_turn`, the deploy plan takes the instance without waiting for the instances
@@ -296,7 +305,7 @@ def _affected_indexes(phase: PhaseProgress, old: Frontier | None, new: Frontier 
     if old is None or new is None or old.first_canary != new.first_canary:
         # The phase has become active or inactive, or another canary blocks it.
         return phase.open_indexes()
-    if phase.spec.strategy not in ONE_BY_ONE:
+    if phase.spec.strategy not in SERIAL_STRATEGIES:
         return set()  # In a parallel phase, no instance waits for the first open step.
     positions = (old.first_open, new.first_open)
     return {position.instance_index for position in positions if position is not None}
@@ -328,15 +337,15 @@ class ProgressTracker:
         After True, the caller must pass every instance to `update`. Until then, plans lack steps.
         """
         spec = deploy_spec(inputs.service, inputs.updating)
-        is_invalid = self._apply_to_plan(DEPLOY, spec, deploy_orders(inputs), inputs)
+        is_invalid = self._apply_to_plan(DEPLOY, spec, deploy_overrides(inputs), inputs)
 
-        recovery_overrides = inputs.orders.get(RECOVERY, PlanOverrides(RECOVERY))
+        recovery_overrides = inputs.plan_overrides.get(RECOVERY, PlanOverrides(RECOVERY))
         is_invalid |= recovery_overrides != self._recovery_overrides
         self._recovery_overrides = recovery_overrides
 
         for spec in custom_specs(inputs.service):
             if not is_backup_plan(spec):
-                overrides = custom_overrides(inputs.orders, spec.name)
+                overrides = custom_overrides(inputs.plan_overrides, spec.name)
                 is_invalid |= self._apply_to_plan(spec.name, spec, overrides, inputs)
         return is_invalid
 
@@ -368,7 +377,7 @@ class ProgressTracker:
                 self._recovery_phases[name] = phase
         return affected
 
-    def shares(self, pod_type: str, index: int, out_of_turn: bool) -> list[Share]:
+    def shares(self, pod_type: str, index: int, out_of_turn: bool) -> list[PlanShare]:
         """Return the share of each plan in the instance: deploy, recovery, then the custom plans.
 
         `out_of_turn` is as for `PlanProgress.share`.
@@ -382,7 +391,7 @@ class ProgressTracker:
             shares.append(plan.share(pod_type, index, out_of_turn))
         return shares
 
-    def _recovery_share(self, name: str) -> Share:
+    def _recovery_share(self, name: str) -> PlanShare:
         is_paused = self._recovery_overrides is not None and self._recovery_overrides.interrupted
         phase = self._recovery_phases.get(name)
         if phase is None:
@@ -407,7 +416,7 @@ class ProgressTracker:
     def is_next_to_deploy(self, pod_type: str, index: int) -> bool:
         """Return whether the instance has a candidate in the deploy plan that has not begun."""
         candidates = self._plans[DEPLOY].candidates_of(pod_type, index)
-        return any(step.status is Status.PENDING for step in candidates)
+        return any(step.status is PlanStatus.PENDING for step in candidates)
 
     def is_complete(self, plan_name: str) -> bool:
         """Return whether all steps of the deploy plan or of a custom plan are complete."""
@@ -417,7 +426,7 @@ class ProgressTracker:
         """Return the instance's phase in the recovery plan, or None if it needs no recovery."""
         return self._recovery_phases.get(name)
 
-    def whole(self, inputs: PlanInputs, name: str) -> Plan:
+    def full_plan(self, inputs: PlanInputs, name: str) -> Plan:
         """Return the plan with all steps as of the last `update`.
 
         The deploy plan lacks its errors, and the reason why an update has stopped.

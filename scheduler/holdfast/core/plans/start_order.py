@@ -15,12 +15,12 @@ When an instance is replaced or restored, it gets a new reservation. Its old res
 from collections.abc import Collection
 
 from holdfast.core.instances.availability import is_down
-from holdfast.core.instances.requirement import Reason
+from holdfast.core.instances.requirement import WaitReason
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.records.causes import CauseCode
+from holdfast.core.records.external_writers import may_write
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.writers import may_write
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
 
@@ -40,25 +40,27 @@ class StartOrder:
         """Return the instances that may be able to start after a change in these pod types."""
         return sorted(name for name in self._waiting if type_of(name) in pod_types)
 
-    def awaits_data(self, name: str, spec: PodSpec) -> Reason | None:
+    def why_start_waits(self, name: str, spec: PodSpec) -> WaitReason | None:
         """Return why the instance must not start yet, or None if it may start."""
         self._waiting.discard(name)
         pod = self._ledger.pods.get(name)
-        backup = pod.source if pod is not None else None  # Set while the instance is restored.
+        backup = (
+            pod.restore_source if pod is not None else None
+        )  # Set while the instance is restored.
         if pod is not None and backup and not backup.snapshot and is_half_restored(pod):
-            return Reason("it does not start without all of its data")
+            return WaitReason("it does not start without all of its data")
 
         first_name = f"{spec.type}-0"
         first_is_restored_for_all = self._is_being_restored_for_all(first_name, spec)
         is_restored_with_peers = backup is not None and spec.min_serving_copies is not None
         is_common_restore = first_is_restored_for_all or is_restored_with_peers
         # The index also lists the tasks whose data the pod type has given up for older volumes.
-        if not is_common_restore and not self._ledger.index.superseded[spec.type]:
-            return self._predecessor(name)
+        if not is_common_restore and not self._ledger.index.superseded_retired[spec.type]:
+            return self._why_predecessor_may_run(name)
 
-        reason = self._predecessor(name) or self._why_any_predecessor_may_run(spec)
+        reason = self._why_predecessor_may_run(name) or self._why_any_predecessor_may_run(spec)
         if reason is None and first_is_restored_for_all and name != first_name:
-            reason = Reason(f"{first_name} is being restored first, and then has its data")
+            reason = WaitReason(f"{first_name} is being restored first, and then has its data")
         if reason is not None:
             self._waiting.add(name)
         return reason
@@ -66,34 +68,36 @@ class StartOrder:
     def _is_being_restored_for_all(self, name: str, spec: PodSpec) -> bool:
         """Return whether the instance gets a backup with the data of all, and is not up yet."""
         pod = self._ledger.pods.get(name)
-        if pod is None or pod.source is None:
+        if pod is None or pod.restore_source is None:
             return False
-        return pod.source.fills_others(spec) and is_down(self._ledger, pod)
+        return pod.restore_source.fills_others(spec) and is_down(self._ledger, pod)
 
-    def _why_any_predecessor_may_run(self, spec: PodSpec) -> Reason | None:
+    def _why_any_predecessor_may_run(self, spec: PodSpec) -> WaitReason | None:
         """Return the reason for the first instance of the pod type whose predecessor may run."""
         for index in range(spec.count):
             name = f"{spec.type}-{index}"
-            reason = self._predecessor(name, f"the former {name}")
+            reason = self._why_predecessor_may_run(name, f"the former {name}")
             if reason is not None:
                 return reason
         return None
 
-    def _predecessor(self, name: str, subject: str = "its former instance") -> Reason | None:
+    def _why_predecessor_may_run(
+        self, name: str, subject: str = "its former instance"
+    ) -> WaitReason | None:
         """Return why a predecessor of the instance may still run, or None if all have ended.
 
         `subject` is how the message refers to the predecessor.
         """
-        for retired_id in self._ledger.index.alive_of(name):
+        for retired_id in self._ledger.index.live_retired_of(name):
             retired = self._ledger.retired[retired_id]
             is_failover = retired.reason.code is CauseCode.FAILED_OVER
-            if is_failover and not may_write(self._ledger, retired.former):
+            if is_failover and not may_write(self._ledger, retired.former_record):
                 continue  # The next attach of its replicated volumes fences the predecessor.
             reservation = retired.reservation
             predecessor = f"{subject} on {reservation.hostname}"
-            if reservation.agent_id not in self._unreachable.silent:
-                return Reason(f"{predecessor} is still being stopped")
-            return Reason(
+            if reservation.agent_id not in self._unreachable.silent_ids:
+                return WaitReason(f"{predecessor} is still being stopped")
+            return WaitReason(
                 f"{predecessor} may still run: a new Mesos master leads and has no contact with"
                 " that agent yet. It continues when the agent is back or Mesos marks it as lost,"
                 " after ten minutes (agent_reregister_timeout)"

@@ -10,22 +10,30 @@ the result has the reason that operators see until the launch.
 
 from collections.abc import Sequence
 
-from holdfast.core.disruption.cordon import deactivated
-from holdfast.core.disruption.gate import Gate, blocked_by
-from holdfast.core.instances.encryption import cannot_encrypt, key_wait, unproven_secret
-from holdfast.core.instances.requirement import Reason, WorkResult
+from holdfast.core.disruption.cordon import why_agent_deactivated
+from holdfast.core.disruption.gate import Gate, reason_to_wait_for_writers
+from holdfast.core.instances.encryption import (
+    cannot_encrypt,
+    why_launch_waits_for_key,
+    why_secret_unproven,
+)
+from holdfast.core.instances.requirement import WaitReason, WorkResult
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.plans.actions import StartTasks
-from holdfast.core.plans.claims import Job
+from holdfast.core.plans.jobs import PlanJob
 from holdfast.core.plans.start_order import StartOrder
 from holdfast.core.plans.waiters import Waiters
+from holdfast.core.records.external_writers import (
+    PossibleWriter,
+    blocked_start_message,
+    possible_writers,
+)
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import is_stopped_for_backup
-from holdfast.core.records.writers import Writer, possible_writers, what_to_do
 from holdfast.core.replicated.runner import StorageRunner
-from holdfast.core.tasks.cause import how_failed, why_agent_ended
+from holdfast.core.tasks.cause import describe_failures, full_disk_prefix
 
 _DELAYED_REPLACE_HINT = ". If that takes longer than ten minutes, it is replaced, as ordered"
 """The end of the reason if an operator wants the instance replaced unless it comes back soon."""
@@ -57,7 +65,7 @@ class TaskStarter:
         """Causes a new decision on an instance when its obstacle may be gone."""
 
     def request_start(
-        self, job: Job, name: str, pod: Pod | None, start: StartTasks, now: float
+        self, job: PlanJob, name: str, pod: Pod | None, start: StartTasks, now: float
     ) -> WorkResult:
         """Return the requirement for the start, or only the reason why it must not happen yet.
 
@@ -66,61 +74,67 @@ class TaskStarter:
         spec = job.work.spec
         why = self._why_secrets_missing(job, pod, start) or self._why_job_waits(job, name, pod)
         if why:
-            return WorkResult(Reason(why))
+            return WorkResult(WaitReason(why))
 
         # Tasks that join a running executor use volumes that the executor already has.
         needs_volumes = not start.join
-        writers: Sequence[Writer] = []
+        writers: Sequence[PossibleWriter] = []
         if needs_volumes:
-            reason = self._start_order.awaits_data(name, spec)
+            reason = self._start_order.why_start_waits(name, spec)
             if reason is not None:
                 return WorkResult(reason)
             # A writer is an earlier task that may still write to the instance's external volumes.
             writers = possible_writers(self._ledger, name, job.config_id)
-            reason = blocked_by(self._ledger, name, writers)
+            reason = reason_to_wait_for_writers(self._ledger, name, writers)
             if reason is not None:
                 self._waiters.for_writers.add(name)
                 return WorkResult(reason)
-            why = self._storage.supply(name, spec, now)  # This requests the missing volumes.
+            why = self._storage.ensure_volumes(
+                name, spec, now
+            )  # This requests the missing volumes.
             if why:
-                return WorkResult(Reason(why))
+                return WorkResult(WaitReason(why))
 
         awaited = self._describe_awaited_offer(name, pod, start, writers)
-        reason = Reason(f"{_describe_last_failure(pod)}it waits until {awaited}")
+        reason = WaitReason(f"{_describe_last_failure(pod)}it waits until {awaited}")
         return WorkResult(reason, job.requirement(name, start))
 
-    def _why_secrets_missing(self, job: Job, pod: Pod | None, start: StartTasks) -> str | None:
+    def _why_secrets_missing(self, job: PlanJob, pod: Pod | None, start: StartTasks) -> str | None:
         """Return which secret, certificate or means of encryption the launch lacks, or None."""
         ledger = self._ledger
         spec = job.work.spec
         why = (
-            self._gate.shortage.of(spec, start.tasks)
-            or self._gate.shortage.of_own(spec, start.tasks)
-            or key_wait(ledger, pod, spec)
+            self._gate.shortage.why_tasks_wait(spec, start.tasks)
+            or self._gate.shortage.why_task_secrets_missing(spec, start.tasks)
+            or why_launch_waits_for_key(ledger, pod, spec)
         )
         if why:
             return why
         creates_volumes = len(volumes_of(ledger, pod)) < len(spec.volume_paths)
         if creates_volumes:
             # After the records were rebuilt, the secret for new volumes may be in doubt.
-            doubt = unproven_secret(ledger, spec)
+            doubt = why_secret_unproven(ledger, spec)
             if doubt:
                 return f"it waits {doubt}"
         if pod is not None and start.join and cannot_encrypt(pod):
             return "its agent cannot encrypt, so it goes to another one"
         return None
 
-    def _why_job_waits(self, job: Job, name: str, pod: Pod | None) -> str | None:
+    def _why_job_waits(self, job: PlanJob, name: str, pod: Pod | None) -> str | None:
         """Return why an automatic run or a backup must not launch in the instance now, or None."""
-        if self._ledger.holds:
+        if self._ledger.plan_holds:
             why = self._why_automatic_run_waits(job, name)
             if why is not None:
                 return why
-        if job.is_backup and self._gate.down.fails(name) and not is_stopped_for_backup(pod):
+        if (
+            job.is_backup
+            and self._gate.down.is_not_serving(name)
+            and not is_stopped_for_backup(pod)
+        ):
             return f"its backup is made when {name} serves again"
         return None
 
-    def _why_automatic_run_waits(self, job: Job, name: str) -> str | None:
+    def _why_automatic_run_waits(self, job: PlanJob, name: str) -> str | None:
         """Return why the job's plan, which has triggers, must not launch tasks now, or None.
 
         The package `triggers` may put a *hold* on such a plan. A hold with a text blocks all
@@ -131,23 +145,23 @@ class TaskStarter:
         # A plan that may repair a failing instance ignores its hold. But it needs the target
         # definition for that, because the task of an older definition would undo the repair.
         has_target = job.config_id == ledger.target_id
-        if plan_name in ledger.repairing and has_target and name not in ledger.paused:
+        if plan_name in ledger.repairing_plans and has_target and name not in ledger.paused:
             return None
-        hold = ledger.holds.get(plan_name)
+        hold = ledger.plan_holds.get(plan_name)
         if hold == "" and name in self._gate.down.names:
             hold = f"{name} is not ready"
         return f"plan {plan_name} waits: {hold}" if hold else None
 
     def _describe_awaited_offer(
-        self, name: str, pod: Pod | None, start: StartTasks, writers: Sequence[Writer]
+        self, name: str, pod: Pod | None, start: StartTasks, writers: Sequence[PossibleWriter]
     ) -> str:
         """Return the end of the sentence "it waits until ...", with advice for the operator."""
-        awaited = self._unreachable.waits_for(name) or start.waits_for
-        why_deactivated = deactivated(pod, self._gate.deactivated)
+        awaited = self._unreachable.describe_wait_for_reservation(name) or start.waits_for
+        why_deactivated = why_agent_deactivated(pod, self._gate.deactivated_agents)
         if why_deactivated:
             awaited += f"; {why_deactivated}"
         if writers:
-            awaited += f"; {what_to_do(self._ledger, name, writers)}"
+            awaited += f"; {blocked_start_message(self._ledger, name, writers)}"
         elif pod is not None and pod.replace_at is not None:
             awaited += _DELAYED_REPLACE_HINT
         return awaited
@@ -158,7 +172,7 @@ def _describe_last_failure(pod: Pod | None) -> str:
     if pod is None:
         return ""
     for task in pod.tasks:
-        if task.dead and task.failures:
-            return f"{how_failed(task)}; "
+        if task.dead and task.failure_count:
+            return f"{describe_failures(task)}; "
     lost_times = [task.since for task in pod.tasks if task.uncertain]
-    return why_agent_ended(pod, min(lost_times)) if lost_times else ""
+    return full_disk_prefix(pod, min(lost_times)) if lost_times else ""

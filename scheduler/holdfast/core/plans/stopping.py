@@ -1,6 +1,6 @@
 """Stops tasks, and removes the pod instances that svc.yml no longer asks for.
 
-To stop a task, this module stores the reason in the task's record (`Task.stopping`). Another part
+To stop a task, this module stores the reason in the task's record (`Task.stop_cause`). Another part
 of the core sends and repeats the kills. So a stop survives a restart of the scheduler.
 
 The *gate* decides whether an instance may be stopped on purpose. The callers of `TaskStopper.stop`
@@ -12,22 +12,22 @@ from collections.abc import Callable, Container, Iterable
 from dataclasses import replace
 
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.disruption.stop_rules import Action, StopRequest
-from holdfast.core.instances.copies import noting_peers
-from holdfast.core.instances.pod_plans import LEAVE
-from holdfast.core.instances.replace import what_is_kept
-from holdfast.core.instances.requirement import Reason
+from holdfast.core.disruption.stop_rules import StopAction, StopRequest
+from holdfast.core.instances.copies import with_peer_copy_mark
+from holdfast.core.instances.pod_plans import DECOMMISSION_PLAN
+from holdfast.core.instances.replace import describe_kept_volumes
+from holdfast.core.instances.requirement import WaitReason
 from holdfast.core.outbox import Outbox
-from holdfast.core.plans.actions import Stop
+from holdfast.core.plans.actions import StopTasks
 from holdfast.core.plans.derive import DECOMMISSION
 from holdfast.core.plans.derive_decommission import leaving_steps
 from holdfast.core.records.causes import Cause, CauseCode, has_code
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.step_status import any_plan_tasks
-from holdfast.core.volumes.grow import follow_sizes
+from holdfast.core.volumes.grow import update_resize_restart
 
 UNPLANNED = Cause(CauseCode.UNPLANNED, "no plan needs it any more")
 """Why a task stops that no plan of svc.yml launches any more."""
@@ -53,35 +53,35 @@ class TaskStopper:
         """Returns a unique id, for the record of a retired reservation."""
         self._gate = gate
         """Decides whether an instance may be stopped."""
-        self._denials: dict[str, Reason] = {}
+        self._denials: dict[str, WaitReason] = {}
         """Why the gate has denied the stop of unneeded tasks, by the name of the instance."""
 
-    def why_unneeded_tasks_run(self, name: str) -> Reason | None:
+    def why_unneeded_tasks_run(self, name: str) -> WaitReason | None:
         """Return why the instance still runs tasks that no plan needs, or None if it runs none."""
         return self._denials.get(name)
 
-    def stop(self, pod: Pod, stop: Stop) -> None:
+    def stop(self, pod: Pod, stop: StopTasks) -> None:
         """Mark the tasks in `stop` to be killed. Skip tasks that are dead or already marked."""
         names = [
             task.name
             for task in pod.tasks
-            if task.name in stop.tasks and task.live and not task.stopping
+            if task.name in stop.tasks and task.live and not task.stop_cause
         ]
         if not names:
             return
         self._outbox.log(f"stopping {', '.join(names)} of {pod.name}: {stop.reason}")
         tasks = tuple(
-            replace(task, stopping=stop.reason) if task.name in names else task
+            replace(task, stop_cause=stop.reason) if task.name in names else task
             for task in pod.tasks
         )
         # The permission of the service's `disruption-check` is valid for one stop only.
-        self._gate.checks.done(pod.name)
-        is_the_pending_restart = has_code(pod.restart, stop.reason.code)
-        pending_restart = None if is_the_pending_restart else pod.restart
-        self._ledger.put_pod(replace(pod, tasks=tasks, restart=pending_restart))
+        self._gate.disruption_checks.on_stop(pod.name)
+        is_the_pending_restart = has_code(pod.pending_restart, stop.reason.code)
+        pending_restart = None if is_the_pending_restart else pod.pending_restart
+        self._ledger.put_pod(replace(pod, tasks=tasks, pending_restart=pending_restart))
         if stop.reason.code is CauseCode.PEER_REPLACED:
             # An instance has only one pending restart. A resize may have waited for that slot.
-            follow_sizes(self._ledger, self._ledger.pods[pod.name])
+            update_resize_restart(self._ledger, self._ledger.pods[pod.name])
 
     # -- tasks that no plan launches any more -----------------------------------------------------
 
@@ -96,14 +96,14 @@ class TaskStopper:
             pod = ledger.pods.get(name)
             if pod is None or not pod.tasks:
                 continue
-            if any(task.run == LEAVE for task in pod.tasks):
+            if any(task.plan_run == DECOMMISSION_PLAN for task in pod.tasks):
                 pod = self._cancel_decommission(pod)
             planned = any_plan_tasks(ledger.service, pod.type, pod.index)
             unplanned = {task.name for task in pod.tasks if task.name not in planned}
             if not unplanned:
                 continue
             # An instance with an older definition keeps its tasks until the update reaches it.
-            runs_target = ledger.asks_as_target(pod.type)(pod.launched_with)
+            runs_target = ledger.comparison_with_target(pod.type)(pod.launched_with)
             if runs_target and self._needs_cleanup(pod, unplanned):
                 self._stop_for_good(pod, unplanned, now)
 
@@ -116,10 +116,12 @@ class TaskStopper:
         spec = self._ledger.spec_of(pod)
         tasks = []
         for task in pod.tasks:
-            if task.run == LEAVE:
+            if task.plan_run == DECOMMISSION_PLAN:
                 if task.dead and spec.ends(task.name):
-                    task = replace(task, failures=0, failed=None)  # No plan retries this task.
-                task = replace(task, run="")
+                    task = replace(
+                        task, failure_count=0, last_failure=None
+                    )  # No plan retries this task.
+                task = replace(task, plan_run="")
             tasks.append(task)
         reset_pod = replace(pod, tasks=tuple(tasks))
         self._ledger.put_pod(reset_pod)
@@ -127,9 +129,9 @@ class TaskStopper:
 
     def _needs_cleanup(self, pod: Pod, unplanned: Container[str]) -> bool:
         """Return whether `_stop_for_good` would stop or reset one of the unplanned tasks."""
-        finished = self._ledger.configs.finished(pod)
+        finished = self._ledger.configs.finished_tasks(pod)
         for task in pod.tasks:
-            counts_as_deployed = task.reached and task.name not in finished
+            counts_as_deployed = task.goal_reached_under and task.name not in finished
             if task.name in unplanned and (task.live or counts_as_deployed):
                 return True
         return False
@@ -142,28 +144,28 @@ class TaskStopper:
         """
         ledger = self._ledger
         live_names = tuple(task.name for task in pod.tasks if task.live and task.name in unplanned)
-        stop = Stop(live_names, UNPLANNED)
-        if not self._ask_gate(pod, Action.UNPLANNED_TASK, stop, now):
+        stop = StopTasks(live_names, UNPLANNED)
+        if not self._ask_gate(pod, StopAction.UNPLANNED_TASK, stop, now):
             return
-        finished = ledger.configs.finished(pod)
+        finished = ledger.configs.finished_tasks(pod)
         tasks = []
         for task in pod.tasks:
             if task.name in unplanned and task.name not in finished:
-                task = replace(task, reached=None)
+                task = replace(task, goal_reached_under=None)
             tasks.append(task)
-        new_pod = replace(pod, tasks=tuple(tasks), deployed=None)
+        new_pod = replace(pod, tasks=tuple(tasks), deployed_config_id=None)
         if ledger.configs.is_deployed(new_pod, ledger.target_id):
-            new_pod = replace(new_pod, deployed=ledger.target_id)
+            new_pod = replace(new_pod, deployed_config_id=ledger.target_id)
         if new_pod != pod:
             ledger.put_pod(new_pod)
         self.stop(new_pod, stop)
 
-    def _ask_gate(self, pod: Pod, action: Action, stop: Stop, now: float) -> bool:
+    def _ask_gate(self, pod: Pod, action: StopAction, stop: StopTasks, now: float) -> bool:
         """Return True if the gate allows the stop. Otherwise remember the gate's reason."""
         names = [
-            task.name for task in pod.tasks if task.name in stop.tasks and task.stopping is None
+            task.name for task in pod.tasks if task.name in stop.tasks and task.stop_cause is None
         ]
-        denial = self._gate.denial(StopRequest(action, pod, names, stop.reason), now)
+        denial = self._gate.check_stop(StopRequest(action, pod, names, stop.reason), now)
         if denial is not None:
             self._denials[pod.name] = denial.reason
         return denial is None
@@ -177,18 +179,18 @@ class TaskStopper:
         coordinator launches. Then this method kills its tasks. A later call removes its record.
         """
         ledger = self._ledger
-        overrides = ledger.orders.get(DECOMMISSION, PlanOverrides(DECOMMISSION))
+        overrides = ledger.plan_overrides.get(DECOMMISSION, PlanOverrides(DECOMMISSION))
         # The phase of an instance has the instance's name.
         is_paused = overrides.interrupted or pod.name in overrides.phases
         if is_paused:
             return False
         steps = leaving_steps(ledger.service, ledger.spec_of, pod, overrides, now)
-        if any(step.status is not Status.COMPLETE for step in steps):
+        if any(step.status is not PlanStatus.COMPLETE for step in steps):
             return False
 
         self._denials.pop(pod.name, None)
-        stop = Stop(tuple(task.name for task in pod.tasks if not task.dead), LEAVING)
-        if not self._ask_gate(pod, Action.DECOMMISSION, stop, now):
+        stop = StopTasks(tuple(task.name for task in pod.tasks if not task.dead), LEAVING)
+        if not self._ask_gate(pod, StopAction.DECOMMISSION, stop, now):
             return False
         if pod.has_live_tasks:
             self.stop(pod, stop)
@@ -202,19 +204,19 @@ class TaskStopper:
         The volumes of a retired reservation are kept until an operator destroys them by name.
         """
         ledger = self._ledger
-        self._gate.checks.done(pod.name)
+        self._gate.disruption_checks.on_stop(pod.name)
         # The cause also records whether other instances serve copies of the data.
-        cause = noting_peers(ledger, pod, DECOMMISSIONED)
+        cause = with_peer_copy_mark(ledger, pod, DECOMMISSIONED)
         if pod.reservation is not None:
             ledger.put_retired(Retired(self._new_id(), pod, cause, now))
-        about_kept_data = what_is_kept(ledger, pod, cause)
-        ledger.drop_pod(pod.name, leaves=cause)
+        about_kept_data = describe_kept_volumes(ledger, pod, cause)
+        ledger.drop_pod(pod.name, retire_reason=cause)
 
         # Steps that an operator has forced must not stay forced for a later instance of that name.
-        overrides = ledger.orders.get(DECOMMISSION, PlanOverrides(DECOMMISSION))
+        overrides = ledger.plan_overrides.get(DECOMMISSION, PlanOverrides(DECOMMISSION))
         forced = frozenset((phase, step) for phase, step in overrides.forced if phase != pod.name)
         if forced != overrides.forced:
-            ledger.put_orders(replace(overrides, forced=forced))
+            ledger.put_plan_overrides(replace(overrides, forced=forced))
 
         text = f"{pod.name} is being decommissioned"
         if about_kept_data:

@@ -14,14 +14,14 @@ one.
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from holdfast.core.disruption.doubts import Doubts
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.disruption.stop_rules import OF_LEADERS, Denial, Rule
-from holdfast.core.instances.requirement import NOTHING, Reason, WorkResult
+from holdfast.core.disruption.stop_rules import LEADER_RULES, StopDenial, StopRule
+from holdfast.core.disruption.unreliable import UnreliableInstances
+from holdfast.core.instances.requirement import NO_WORK, WaitReason, WorkResult
 from holdfast.core.plans.work_queue import Rank, WorkQueue
 from holdfast.core.records.pods import Pod
 
-FEW = 20
+MAX_WAITING_PER_RULE = 20
 """How many instances wait for each of the `_COMMON_RULES`, and show it as their reason."""
 
 MOST_POLLED = 10
@@ -29,14 +29,14 @@ MOST_POLLED = 10
 operators see the current first obstacle. With more denied stops, an instance keeps its reason until
 that obstacle is gone."""
 
-_COMMON_RULES = (Rule.READY, Rule.RECONCILED, Rule.ECHO)
+_COMMON_RULES = (StopRule.READY, StopRule.RECONCILED, StopRule.ECHO)
 """The rules that can deny the stops of very many instances at once."""
 
 
 class ReadinessBasis(NamedTuple):
     """The facts by which the gate's `Rule.READY` decides."""
 
-    doubts: Doubts
+    doubts: UnreliableInstances
     """The *doubted* instances: they run, but are no longer ready or have missed a report. This is
     the same object as long as they do not change."""
     down: Mapping[str, bool]
@@ -91,7 +91,7 @@ class Waiters:
         self._leader_weights: Mapping[str, int] = {}
         """The instances that led or may have led at the last `poll`, each with its weight."""
 
-    def on_stop_denied(self, rank: Rank, pod: Pod, denial: Denial, now: float) -> Reason:
+    def on_stop_denied(self, rank: Rank, pod: Pod, denial: StopDenial, now: float) -> WaitReason:
         """File the instance under the rule that has denied its stop. Return the reason to show."""
         self._denied.add(pod.name)
         if self._depends_on_leader(pod, denial.rule):
@@ -99,29 +99,31 @@ class Waiters:
         reason = denial.reason
         serves = self._surely_serves(pod, now)
         if denial.rule in _COMMON_RULES and self._do_enough_wait(pod.type, serves, now):
-            reason = self._gate.in_line(pod.type)
+            reason = self._gate.queue_reason(pod.type)
 
-        max_unavailable = reason.most  # Only the reason of an instance in the line has this.
+        max_unavailable = (
+            reason.max_unavailable
+        )  # Only the reason of an instance in the line has this.
         if max_unavailable is not None:
             down = self._gate.down.by_type
             self._queue.stop_line.add(rank, pod.name, max_unavailable, down, serves)
             if serves:
                 self._serving_in_line.add(pod.name)
-        elif denial.rule is Rule.ECHO:
+        elif denial.rule is StopRule.ECHO:
             self._for_echo.add(pod.name)
-        elif denial.rule is Rule.IMAGE:
+        elif denial.rule is StopRule.IMAGE:
             self._for_image.add(pod.name)
-        elif denial.rule is Rule.WRITERS:
+        elif denial.rule is StopRule.WRITERS:
             self.for_writers.add(pod.name)
-        elif denial.rule in (Rule.STORAGE, Rule.STOPPABLE):
+        elif denial.rule in (StopRule.STORAGE, StopRule.STOPPABLE):
             self._for_storage.add(pod.name)
-        elif denial.rule is Rule.READY:
+        elif denial.rule is StopRule.READY:
             self._for_readiness.add(pod.name)
             self._types_for_readiness.add(pod.type)
             # A later instance must not renew the basis, or the first one would miss a change.
             if len(self._for_readiness) == 1:
                 self._last_basis = self._readiness_basis(now)
-        elif denial.rule in (Rule.RECONCILED, Rule.UPDATE):
+        elif denial.rule in (StopRule.RECONCILED, StopRule.UPDATE):
             self.for_other_instances.add(pod.name)
         return reason
 
@@ -141,13 +143,13 @@ class Waiters:
 
         `serves` says whether that instance surely serves.
         """
-        has_backlog = self._gate.news.is_behind(now)  # Status updates may wait unread.
+        has_backlog = self._gate.freshness.has_long_backlog(now)  # Status updates may wait unread.
         return not has_backlog and not self._do_enough_wait(pod_type, serves, now)
 
     def released_by_echo(self, now: float) -> Iterable[str]:
         """Return the instances that wait for an echo, if the echo has arrived."""
         # The question to the gate also requests an echo, so it is only asked if an instance waits.
-        if self._for_echo and self._gate.news.is_confirmed(now):
+        if self._for_echo and self._gate.freshness.is_confirmed_by_echo(now):
             return self._for_echo
         return ()
 
@@ -166,26 +168,26 @@ class Waiters:
             self._poll_readiness(now)
 
     def _poll_images(self) -> None:
-        types_that_ran = self._gate.types_that_ran() if self._for_image else frozenset()
+        types_that_ran = self._gate.types_with_proven_image() if self._for_image else frozenset()
         if types_that_ran != self._types_that_ran:
             self._types_that_ran = types_that_ran
             self._queue.enqueue(self._for_image)
 
     def _poll_leaders(self, results: Mapping[str, WorkResult]) -> None:
         """If the leaders have changed, enqueue the new and the previous leaders that wait."""
-        weights = self._gate.leaders.known.weights
+        weights = self._gate.leaders.current_roles.stop_weights
         if weights == self._leader_weights:
             return
         leaders = (*weights, *self._leader_weights)
         self._leader_weights = weights
-        self._queue.enqueue(name for name in leaders if results.get(name, NOTHING).reason)
+        self._queue.enqueue(name for name in leaders if results.get(name, NO_WORK).reason)
 
     def _poll_readiness(self, now: float) -> None:
         """Enqueue the instances that `Rule.READY` may judge differently by now."""
         queue = self._queue
         # The rule is milder for an instance that is doubted itself. Such an instance leaves the
         # line, because it may be able to stop before the instances that serve.
-        for doubted_of_type in self._gate.doubts(now).by_type.values():
+        for doubted_of_type in self._gate.unreliable_instances(now).by_type.values():
             queue.enqueue(self._serving_in_line & doubted_of_type)
 
         basis = self._readiness_basis(now)
@@ -194,46 +196,54 @@ class Waiters:
             return
         self._last_basis = basis
         # "Full" means that no instance of the type which surely serves can stop.
-        all_full = all(self._gate.is_full(pod_type, now) for pod_type in self._types_for_readiness)
-        if len(self._for_readiness) <= FEW or not all_full:
+        all_full = all(
+            self._gate.is_budget_used_up(pod_type, now) for pod_type in self._types_for_readiness
+        )
+        if len(self._for_readiness) <= MAX_WAITING_PER_RULE or not all_full:
             self._types_for_readiness.clear()
             queue.enqueue(self._for_readiness)
             return
         # The doubted instances can be many, so they are only enqueued if they have a chance.
         doubted = basis.doubts.unready | basis.doubts.overdue
         queue.enqueue(self._for_readiness - doubted)
-        if previous is None or _may_be_better(previous, basis):
+        if previous is None or _may_have_improved(previous, basis):
             queue.enqueue(self._for_readiness & doubted)
 
     def _readiness_basis(self, now: float) -> ReadinessBasis:
         gate = self._gate
-        return ReadinessBasis(gate.doubts(now), gate.down.names, gate.down.serviced)
+        return ReadinessBasis(gate.unreliable_instances(now), gate.down.names, gate.down.serviced)
 
     def _do_enough_wait(self, pod_type: str, serves: bool, now: float) -> bool:
         """Return whether a common rule denies the stop, and enough instances show that reason."""
-        if len(self.for_other_instances) >= FEW and not self._gate.reconciled:
+        if len(self.for_other_instances) >= MAX_WAITING_PER_RULE and not self._gate.is_reconciled:
             return True
-        if len(self._for_echo) >= FEW and not self._gate.news.is_confirmed(now):
+        if len(
+            self._for_echo
+        ) >= MAX_WAITING_PER_RULE and not self._gate.freshness.is_confirmed_by_echo(now):
             return True
-        return serves and len(self._for_readiness) >= FEW and self._gate.is_full(pod_type, now)
+        return (
+            serves
+            and len(self._for_readiness) >= MAX_WAITING_PER_RULE
+            and self._gate.is_budget_used_up(pod_type, now)
+        )
 
     def _surely_serves(self, pod: Pod, now: float) -> bool:
         """Return whether the instance is neither doubted nor down."""
-        doubted = self._gate.doubts(now).by_type.get(pod.type, ())
+        doubted = self._gate.unreliable_instances(now).by_type.get(pod.type, ())
         down = self._gate.down.by_type.get(pod.type, ())
         return pod.name not in doubted and pod.name not in down
 
-    def _depends_on_leader(self, pod: Pod, rule: Rule) -> bool:
+    def _depends_on_leader(self, pod: Pod, rule: StopRule) -> bool:
         """Return whether a rule about leaders has denied the stop, or was applied before `rule`."""
-        roles = self._gate.leaders.known
-        may_lead = pod.name in roles.weights
-        if not (rule in OF_LEADERS or rule is Rule.CHECK or may_lead):
+        roles = self._gate.leaders.current_roles
+        may_lead = pod.name in roles.stop_weights
+        if not (rule in LEADER_RULES or rule is StopRule.CHECK or may_lead):
             return False
-        first_role_of_type = next(roles.of_type(pod.type), None)
+        first_role_of_type = next(roles.endpoints_of_type(pod.type), None)
         return first_role_of_type is not None
 
 
-def _may_be_better(previous: ReadinessBasis, current: ReadinessBasis) -> bool:
+def _may_have_improved(previous: ReadinessBasis, current: ReadinessBasis) -> bool:
     """Return False if the only change is that more instances are down, which helps no stop."""
     previous_doubts, previous_down, previous_agents = previous
     doubts, down, agents = current

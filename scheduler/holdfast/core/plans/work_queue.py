@@ -18,7 +18,7 @@ from math import inf
 
 from sortedcontainers import SortedDict
 
-from holdfast.core.pacing import SLICE, take
+from holdfast.core.pacing import SLICE, take_first
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.service.instance_names import type_of
@@ -51,7 +51,7 @@ HURRIED_SLICE = 50 * SLICE
 """How many instances a step processes while an operator's command waits for the first stage."""
 
 
-class HeldBack:
+class StopLine:
     """The line of instances that wait to be stopped, mostly because of `max-unavailable`.
 
     In an update nearly all instances wait here. They cost nothing until few enough others are down.
@@ -86,7 +86,7 @@ class HeldBack:
             if not self._groups[key]:
                 del self._groups[key]
 
-    def first_free(self, down: DownByType, may_stop: MayStop) -> RankedName | None:
+    def first_released(self, down: DownByType, may_stop: MayStop) -> RankedName | None:
         """Return the first instance whose wait is over, or None. It stays in the line."""
         heads = []
         for (pod_type, limit, serves), group in self._groups.items():
@@ -106,7 +106,7 @@ class WorkQueue:
         has all instances that have a record."""
         self._unprocessed = dict.fromkeys(ledger.instance_names())
         """The queue of the first stage, as an ordered set of names."""
-        if ledger.leaving() is not None:
+        if ledger.next_to_decommission() is not None:
             self._unprocessed |= self._changes  # This adds the surplus instances.
         self._changes.clear()
         self._changed_types = {spec.type for spec in ledger.service.pods}
@@ -118,20 +118,20 @@ class WorkQueue:
         """The names in `_decision_heap`, so that no instance is added twice."""
         self._unwanted: dict[str, None] = {}
         """The enqueued instances that svc.yml does not ask for, as an ordered set of names."""
-        self.stop_line = HeldBack()
+        self.stop_line = StopLine()
         """The instances that return to the second stage when it is their turn to stop."""
 
-        self._may_take = SLICE
+        self._process_budget = SLICE
         """How many more instances this step may process."""
-        self._may_decide = SLICE
+        self._decision_budget = SLICE
         """How many more decisions this step may make."""
         self._event_credit = 0
         """How many more processed instances add one decision to the budget of this step."""
         self.work = 0
         """How many events and instances this step has handled. The core paces itself by this."""
-        self.undecided = False
+        self.has_undecided = False
         """Whether the last `take_for_decision` has left enqueued instances in the queue."""
-        self.has_more = False
+        self.needs_another_step = False
         """Whether the last `take_for_decision` has left work in the queue or in `stop_line`.
         Work in `stop_line` needs another step, but does not delay the matching of offers."""
 
@@ -141,38 +141,38 @@ class WorkQueue:
         The events use up a part of the slice. But a step may always process and decide on as many
         instances as its events can change, and a few more. Otherwise the queues might never empty.
         """
-        self._may_take = max(SLICE, events + SMALLEST_SLICE)
-        self._may_decide = max(SLICE - events, SMALLEST_SLICE)
+        self._process_budget = max(SLICE, events + SMALLEST_SLICE)
+        self._decision_budget = max(SLICE - events, SMALLEST_SLICE)
         self._event_credit = events
         self.work = events
 
-    def hurry(self) -> None:
+    def enlarge_slice(self) -> None:
         """Let this step process many more instances, because an operator's command waits.
 
         Usual slices would take long, because the master's events are handled between them. A
         scheduler that has just taken over gets several events for each instance.
         """
-        self._may_take = max(self._may_take, HURRIED_SLICE)
+        self._process_budget = max(self._process_budget, HURRIED_SLICE)
 
     # -- the first stage: process -----------------------------------------------------------------
 
-    def look_again(self, names: Iterable[str]) -> None:
+    def requeue(self, names: Iterable[str]) -> None:
         """Put the instances into the first stage, so that they pass both stages again."""
         self._unprocessed.update(dict.fromkeys(names))
 
     def collect_changes(self) -> None:
         """Requeue the instances whose records have changed."""
         if self._changes:
-            self.look_again(self._take_changes())
+            self.requeue(self._take_changes())
 
     @property
-    def to_take_in(self) -> Collection[str]:
+    def unprocessed(self) -> Collection[str]:
         """The instances that wait for the first stage, as of the last `collect_changes`."""
         return self._unprocessed.keys()
 
     def take_slice(self) -> list[str]:
         """Remove and return as many unprocessed instances as the budget allows."""
-        names = take(self._unprocessed, self._may_take)
+        names = take_first(self._unprocessed, self._process_budget)
         self._charge_processing(len(names))
         return names
 
@@ -196,14 +196,14 @@ class WorkQueue:
 
     def _take_changes(self) -> list[str]:
         self._changed_types.update(map(type_of, self._changes))
-        return take(self._changes, len(self._changes))
+        return take_first(self._changes, len(self._changes))
 
     def _charge_processing(self, count: int) -> None:
         """Charge the first stage for `count` instances, and pay out the credit of the events."""
-        self._may_take -= count
+        self._process_budget -= count
         credit = min(self._event_credit, count)
         self._event_credit -= credit
-        self._may_decide += credit
+        self._decision_budget += credit
         self.work += count
 
     # -- the second stage: decide -----------------------------------------------------------------
@@ -214,18 +214,18 @@ class WorkQueue:
         for name in names:
             if name in self._names_in_heap:
                 continue
-            rank = self._ledger.rank(name)
+            rank = self._ledger.position_if_wanted(name)
             if rank is None:
                 self._unwanted[name] = None
             else:
                 self._names_in_heap.add(name)
                 heapq.heappush(self._decision_heap, (rank, name))
         added = len(self._names_in_heap) - size_before
-        self._may_decide -= added // ENQUEUED_PER_DECISION
+        self._decision_budget -= added // ENQUEUED_PER_DECISION
 
     def take_unwanted(self) -> list[str]:
         """Remove and return the enqueued instances that svc.yml does not ask for."""
-        return take(self._unwanted, len(self._unwanted))
+        return take_first(self._unwanted, len(self._unwanted))
 
     def take_for_decision(self, down: DownByType, may_stop: MayStop) -> Iterator[RankedName]:
         """Yield as many instances as the budget allows, in the order of svc.yml.
@@ -235,25 +235,25 @@ class WorkQueue:
         """
         while True:
             entry = self._peek(down, may_stop)
-            if entry is None or self._may_decide <= 0:
+            if entry is None or self._decision_budget <= 0:
                 break
             if self._decision_heap and entry is self._decision_heap[0]:
                 _, name = heapq.heappop(self._decision_heap)
                 self._names_in_heap.discard(name)
-            self._may_decide -= 1
+            self._decision_budget -= 1
             self.work += 1
             yield entry
-        self.undecided = bool(self._decision_heap)
-        self.has_more = entry is not None
+        self.has_undecided = bool(self._decision_heap)
+        self.needs_another_step = entry is not None
 
     def charge_stop(self) -> None:
         """Charge a stop like a second decision, because it writes a record and sends kills."""
-        self._may_decide -= 1
+        self._decision_budget -= 1
         self.work += 2
 
     def _peek(self, down: DownByType, may_stop: MayStop) -> RankedName | None:
         """Return the instance with the lowest rank that is ready for a decision, or None."""
-        from_line = self.stop_line.first_free(down, may_stop)
+        from_line = self.stop_line.first_released(down, may_stop)
         if not self._decision_heap:
             return from_line
         from_heap = self._decision_heap[0]
@@ -266,7 +266,7 @@ def with_ranks(ledger: Ledger, names: Iterable[str]) -> list[RankedName]:
     """Return the rank and name of each of these instances that svc.yml asks for, unsorted."""
     entries = []
     for name in names:
-        rank = ledger.rank(name)
+        rank = ledger.position_if_wanted(name)
         if rank is not None:
             entries.append((rank, name))
     return entries
@@ -274,7 +274,7 @@ def with_ranks(ledger: Ledger, names: Iterable[str]) -> list[RankedName]:
 
 def wanted_pod(ledger: Ledger, name: str) -> Pod | None:
     """Return the record of the instance. None if it has none, or svc.yml does not ask for it."""
-    return ledger.pods.get(name) if ledger.rank(name) is not None else None
+    return ledger.pods.get(name) if ledger.position_if_wanted(name) is not None else None
 
 
 def next_alarm(pod: Pod | None, now: float, other_time: float | None) -> float:
@@ -285,6 +285,6 @@ def next_alarm(pod: Pod | None, now: float, other_time: float | None) -> float:
     """
     if pod is None:
         return inf
-    times = [task.not_before for task in pod.tasks]
+    times = [task.backoff_ends_at for task in pod.tasks]
     times.append(other_time or 0.0)
     return min((time for time in times if time > now), default=inf)

@@ -3,8 +3,8 @@
 In an *adoption*, Holdfast takes over the running instances of dcos-commons or Marathon in place.
 """
 
-from holdfast.core.adoption.status import progress, summary
-from holdfast.core.progress.item import WorkItem
+from holdfast.core.adoption.status import adoption_summary, instance_adoption_states
+from holdfast.core.progress.work_item import WorkItem
 from holdfast.core.view import View
 
 
@@ -15,10 +15,10 @@ def adoption_under_way(view: View) -> list[WorkItem]:
     """
     if view.adoption is None:
         return []
-    state_text, next_command = summary(view)
+    state_text, next_command = adoption_summary(view)
     if next_command:
         return []
-    instances = list(progress(view))
+    instances = list(instance_adoption_states(view))
     item = WorkItem(
         kind="adoption",
         name="adoption",

@@ -21,7 +21,10 @@ def last_copy_warning(view: View, duplicate: Duplicate) -> str | None:
         and pod.has_live_tasks
         for pod in view.pods.values()
     )
-    recorded_host_exists = runs_task and recorded_agent_id not in view.away
+    recorded_host_exists = runs_task and recorded_agent_id not in view.unreachable_agents
     if not duplicate.volumes or recorded_host_exists:
         return None
-    return f"It is the LAST COPY of its data if {duplicate.recorded_where} no longer has the volume"
+    return (
+        f"It is the LAST COPY of its data if {duplicate.recorded_host_label} no longer has the"
+        " volume"
+    )

@@ -14,27 +14,27 @@ from dataclasses import dataclass
 from holdfast.core.progress.duplicates import last_copy_warning
 from holdfast.core.progress.last_copy import LastCopy, last_copies
 from holdfast.core.records.causes import CauseCode
-from holdfast.core.records.moves import BEFORE_SWITCH, Move, MovePhase
+from holdfast.core.records.moves import PHASES_BEFORE_SWITCH, Move, MovePhase
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_and_index
 
 
 @dataclass(frozen=True, slots=True)
-class Emptying:
+class EvacuationProgress:
     """How far one service has left a host."""
 
-    there: tuple[str, ...]
+    remaining_instances: tuple[str, ...]
     """The names of the instances that still have their reservation on the host."""
-    failed: dict[str, str]
+    stuck_instances: dict[str, str]
     """For each of these instances that should move but is not moving, the reason."""
-    waits: tuple[str, ...]
+    wait_reasons: tuple[str, ...]
     """All reasons why the host must stay up. If there is none, the service has left the host."""
-    last_copies: tuple[str, ...]
+    last_copy_reasons: tuple[str, ...]
     """The reasons among them that only an operator can resolve. Each is about a volume on the host
     that may be the last copy of its data."""
 
 
-def emptying(view: View, host: str) -> Emptying:
+def evacuation_progress(view: View, host: str) -> EvacuationProgress:
     """Return how far the service has left the host."""
     remaining = sorted(
         pod.name
@@ -48,7 +48,7 @@ def emptying(view: View, host: str) -> Emptying:
             stuck[name] = reason
 
     reasons = [f"{name} has not left {host} yet" for name in remaining]
-    reasons += (text for name, text in copies_on(view, host) if name not in remaining)
+    reasons += (text for name, text in moves_using_host(view, host) if name not in remaining)
     for name, problem in _not_serving_elsewhere(view, host):
         reasons.append(f"{name} has left {host}, and {problem}")
     for retired in view.retired.values():
@@ -58,7 +58,7 @@ def emptying(view: View, host: str) -> Emptying:
     for_operator = []
     for volume_id, last_copy in last_copies(view).items():
         # `view.intents` has the volumes that are about to be destroyed.
-        if last_copy.keeps_host != host or volume_id in view.intents:
+        if last_copy.blocked_host != host or volume_id in view.destroy_intents:
             continue
         message = _last_copy_message(view, host, volume_id, last_copy)
         if last_copy.temporary:
@@ -66,7 +66,9 @@ def emptying(view: View, host: str) -> Emptying:
         else:
             for_operator.append(message)
     for_operator += _duplicate_messages(view, host)
-    return Emptying(tuple(remaining), stuck, (*reasons, *for_operator), tuple(for_operator))
+    return EvacuationProgress(
+        tuple(remaining), stuck, (*reasons, *for_operator), tuple(for_operator)
+    )
 
 
 def _last_copy_message(view: View, host: str, volume_id: str, last_copy: LastCopy) -> str:
@@ -95,7 +97,7 @@ def _duplicate_messages(view: View, host: str) -> Iterator[str]:
     A *duplicate* is a reservation that the records have on another host, as after a disk was moved.
     """
     for duplicate_id, duplicate in view.duplicates.items():
-        if duplicate.host.hostname != host or duplicate_id in view.intents:
+        if duplicate.host.hostname != host or duplicate_id in view.destroy_intents:
             continue
         warning = last_copy_warning(view, duplicate)
         if warning:
@@ -105,24 +107,24 @@ def _duplicate_messages(view: View, host: str) -> Iterator[str]:
             )
 
 
-def copies_on(view: View, host: str) -> Iterator[tuple[str, str]]:
+def moves_using_host(view: View, host: str) -> Iterator[tuple[str, str]]:
     """Yield each instance whose move reads or writes on the host, with a message about the move."""
     for name, move in sorted(view.moves.items()):
-        if move.phase in BEFORE_SWITCH and host == move.source_host:
+        if move.phase in PHASES_BEFORE_SWITCH and host == move.source_host:
             yield name, f"{name} is moving away from {host}"
-        elif move.phase in BEFORE_SWITCH and host == (move.target_host or move.to):
+        elif move.phase in PHASES_BEFORE_SWITCH and host == (move.target_host or move.to):
             # Volumes in Ceph are only attached on the target, unless the move converts them.
-            action = "moving" if move.reattaches(view.pods.get(name)) else "being copied"
+            action = "moving" if move.only_reattaches(view.pods.get(name)) else "being copied"
             yield name, f"{name} is {action} to {host}"
         elif _has_copy_task_on(move, host):
             yield name, f"a task that copied {name} is still being stopped on {host}"
 
 
-def needs_of_moves(view: View, host: str) -> list[str]:
+def reasons_moves_need_host(view: View, host: str) -> list[str]:
     """Return the reasons why the host must stay up for its evacuation, or for single moves."""
     if host in view.evacuations:
-        return list(emptying(view, host).waits)
-    reasons = [text for _, text in copies_on(view, host)]
+        return list(evacuation_progress(view, host).wait_reasons)
+    reasons = [text for _, text in moves_using_host(view, host)]
     for name, move in sorted(view.moves.items()):
         if move.phase is MovePhase.SWITCHED and move.source_host == host:
             reasons.append(f"{name} has left {host}, and does not serve on {move.target_host} yet")
@@ -152,7 +154,7 @@ def _why_not_moving(view: View, name: str) -> str | None:
         return None
     move = view.moves.get(name)
     if move is not None:
-        if move.phase in BEFORE_SWITCH:
+        if move.phase in PHASES_BEFORE_SWITCH:
             return None
         if move.phase is MovePhase.FAILED:
             return f"its move has failed: {move.message}"
@@ -164,7 +166,7 @@ def _why_not_moving(view: View, name: str) -> str | None:
 
 def _instances_that_left(view: View, host: str) -> set[str]:
     """Return the instances that have a move from the host, or left it during the evacuation."""
-    evacuation_began = view.evacuations[host].at if host in view.evacuations else view.at
+    evacuation_began = view.evacuations[host].at if host in view.evacuations else view.taken_at
     names = {name for name, move in view.moves.items() if move.source_host == host}
     names.update(
         retired.pod
@@ -178,7 +180,7 @@ def _instances_that_left(view: View, host: str) -> set[str]:
 
 def _not_serving_elsewhere(view: View, host: str) -> Iterator[tuple[str, str]]:
     """Yield each instance that has left the host and does not serve yet, with its problem."""
-    maintenance = view.upkeep
+    maintenance = view.maintenance
     for name in sorted(_instances_that_left(view, host)):
         pod = view.pods.get(name)
         move = view.moves.get(name)
@@ -192,7 +194,7 @@ def _not_serving_elsewhere(view: View, host: str) -> Iterator[tuple[str, str]]:
         if view.paused.get(name):
             continue
         # `down` has False for an instance that is down, and True for one that has just got ready.
-        if maintenance.down.get(name) is False or maintenance.doubts(name):
+        if maintenance.down.get(name) is False or maintenance.may_not_serve(name):
             yield name, f"does not serve on {reservation.hostname}"
         elif name in maintenance.down:
             yield name, f"must stay ready on {reservation.hostname} for a while (min-ready-secs)"

@@ -20,18 +20,26 @@ from collections.abc import Iterator, Mapping
 from functools import cache, partial
 from typing import NamedTuple
 
-from holdfast.core.instances.copies import has_copy, only_copy
+from holdfast.core.instances.copies import has_copy, why_may_be_only_copy
 from holdfast.core.instances.volumes import volumes_of
-from holdfast.core.placement.owner import RESOURCE_ID, SERVICE
-from holdfast.core.records.causes import KEPT, LEFT_TO_PEERS, SHARED, Cause, CauseCode
-from holdfast.core.records.contents import has_only_a_part, is_disposable
+from holdfast.core.placement.owner import RESOURCE_ID, SERVICE_LABEL
+from holdfast.core.records.causes import (
+    CODES_RELYING_ON_PEERS,
+    KEEP_HALF_COPY,
+    PEERS_HAVE_COPY,
+    Cause,
+    CauseCode,
+)
 from holdfast.core.records.moves import MovePhase
-from holdfast.core.records.unrecorded import WAY_BACK
+from holdfast.core.records.retired_contents import has_only_partial_restore, is_disposable
+from holdfast.core.records.unrecorded import OUTDATED_RECORDS_ADVICE
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
 
-_NOT_IN_RECORDS = f"the records do not show what it holds. If they are outdated, {WAY_BACK}"
+_NOT_IN_RECORDS = (
+    f"the records do not show what it holds. If they are outdated, {OUTDATED_RECORDS_ADVICE}"
+)
 _OF_OTHER_INSTALLATION = (
     "it is of another installation of this service, and is destroyed only with --owner {}"
 )
@@ -43,7 +51,7 @@ class LastCopy(NamedTuple):
 
     why: str
     """The reason, for the operator."""
-    keeps_host: str = ""
+    blocked_host: str = ""
     """The host that must not be taken down because of the volume. It is "" for a volume in Ceph,
     for one that an operator has given up, and for one of another service in a shared role."""
     temporary: bool = False
@@ -77,8 +85,8 @@ def last_copies(view: View) -> dict[str, LastCopy]:
             if not _is_serving(view, volume.pod):
                 why = f"{volume.pod} is not known to serve on the copy, and this is the way back"
                 findings[volume_id] = LastCopy(why, volume.host, temporary=True)
-        elif volume.reason.code in LEFT_TO_PEERS:  # the instance was replaced or removed
-            peers_descend_from_volume = volume.reason.subject == SHARED
+        elif volume.reason.code in CODES_RELYING_ON_PEERS:  # the instance was replaced or removed
+            peers_descend_from_volume = volume.reason.subject == PEERS_HAVE_COPY
             doubt = check_peers(type_of(volume.pod), peers_descend_from_volume)
             if doubt is not None:
                 findings[volume_id] = LastCopy(doubt.why, volume.host, doubt.temporary)
@@ -102,18 +110,20 @@ def _unexplained_volumes(view: View) -> Iterator[tuple[str, LastCopy]]:
     """Yield the id and the finding of each volume whose content the records do not prove."""
     yield from _quarantined_volumes(view)
 
-    for image_id in view.replicas.foreign():  # images in Ceph that the records lack
+    for image_id in view.replicas.unrecorded_images():  # images in Ceph that the records lack
         yield image_id, LastCopy(_OF_OTHER_SERVICE)
     for volume_id, replicated in view.replicas.volumes.items():
         # Only Ceph can show that a retired volume was used again without the records' knowledge.
-        why_unavailable = view.replicas.why_away(replicated.storage) if replicated.left else ""
+        why_unavailable = (
+            view.replicas.why_unavailable(replicated.storage) if replicated.left else ""
+        )
         if why_unavailable:
             yield volume_id, LastCopy(why_unavailable)
 
     for move in view.moves.values():
         # If the records are outdated, the instance may already have written to the move's target.
         if move.target is not None and move.pod in view.doubted_moves:
-            finding = LastCopy(_NOT_IN_RECORDS, move.target.hostname, temporary=move.copies)
+            finding = LastCopy(_NOT_IN_RECORDS, move.target.hostname, temporary=move.wants_target)
             for volume in move.target.volumes:
                 yield volume.id, finding
             for image_id in move.images:
@@ -126,11 +136,11 @@ def _quarantined_volumes(view: View) -> Iterator[tuple[str, LastCopy]]:
     for volume_id, resource in view.quarantined.items():
         if resource.kind != "volume":
             continue
-        is_given_up = resource.labels.get(RESOURCE_ID) in view.given_up
+        is_given_up = resource.labels.get(RESOURCE_ID) in view.given_up_ids
         host = "" if is_given_up else resource.hostname
         if not resource.owner:  # its labels name no other installation
             yield volume_id, LastCopy(_NOT_IN_RECORDS, host)
-        elif service.shared_role is None or resource.labels.get(SERVICE) == service.name:
+        elif service.shared_role is None or resource.labels.get(SERVICE_LABEL) == service.name:
             yield volume_id, LastCopy(_OF_OTHER_INSTALLATION.format(resource.owner), host)
         else:
             yield volume_id, LastCopy(_OF_OTHER_SERVICE)
@@ -141,14 +151,16 @@ def _retired_volumes_with_data(view: View) -> Iterator[tuple[str, _RetiredVolume
     for retired in view.retired.values():
         host = retired.reservation.hostname
         for volume in retired.reservation.volumes:
-            if not is_disposable(retired, volume) and not has_only_a_part(retired.former):
+            if not is_disposable(retired, volume) and not has_only_partial_restore(
+                retired.former_record
+            ):
                 yield volume.id, _RetiredVolume(retired.pod, volume.path, retired.reason, host)
     for volume_id, replicated in view.replicas.volumes.items():
         retirement = replicated.left
         if retirement is None or not replicated.created:
             continue
         # A partly filled volume counts only if it was kept because it may have other files.
-        if not retirement.partial or retirement.reason.subject == KEPT:
+        if not retirement.partial or retirement.reason.subject == KEEP_HALF_COPY:
             yield volume_id, _RetiredVolume(replicated.pod, replicated.path, retirement.reason)
 
 
@@ -189,10 +201,10 @@ def _check_peer_copies(
         pod = view.pods.get(f"{pod_type}-{index}")
         if pod is not None and has_copy(pod) and _is_serving(view, pod.name):
             serving_copies += 1
-    why = only_copy(spec, serving_copies)
+    why = why_may_be_only_copy(spec, serving_copies)
     if not why:
         return None
-    all_instances_would_suffice = not only_copy(spec, spec.count)
+    all_instances_would_suffice = not why_may_be_only_copy(spec, spec.count)
     return LastCopy(why, temporary=all_instances_would_suffice)
 
 
@@ -200,20 +212,20 @@ def _is_serving(view: View, name: str) -> bool:
     """Return whether the instance is known to serve, or to be paused, on sound volumes."""
     pod = view.pods[name]
     # The recorded task states count only if Mesos and the executor have confirmed them lately.
-    if not view.connected or view.link.awaits_master:
+    if not view.connected or view.mesos_link.awaits_master:
         return False
-    if name in view.link.silent or view.upkeep.doubts(name):
+    if name in view.mesos_link.silent_instances or view.maintenance.may_not_serve(name):
         return False
 
     reservation = pod.reservation
-    if reservation is None or reservation.agent_id in view.away:
+    if reservation is None or reservation.agent_id in view.unreachable_agents:
         return False
     move = view.moves.get(name)
     if move is not None and move.phase is MovePhase.SWITCHED:  # it is starting on the target
         return False
     if not all(volume.is_sound for volume in reservation.volumes):
         return False
-    if view.replicas.lacking(pod.replicated):  # Ceph lacks one of its volumes
+    if view.replicas.with_missing_image(pod.replicated_volume_ids):  # Ceph lacks one of its volumes
         return False
     is_paused = any(task.paused and task.state is TaskState.RUNNING for task in pod.tasks)
-    return is_paused or name not in view.upkeep.down
+    return is_paused or name not in view.maintenance.down

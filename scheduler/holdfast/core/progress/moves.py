@@ -20,14 +20,14 @@ The numbers come from the move's record and from the sender's last report.
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from holdfast.core.instances.availability import is_recent
+from holdfast.core.instances.availability import is_recently_restarted
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.volumes import retired_volumes, volumes_of
-from holdfast.core.progress.item import Unit, WorkItem, size
-from holdfast.core.progress.transfers import PAUSED_SECONDS, SILENT_SECONDS, STALLED_SECONDS
+from holdfast.core.progress.backup_tasks import PAUSED_SECONDS, SILENT_SECONDS, STALLED_SECONDS
+from holdfast.core.progress.work_item import WorkItem, WorkUnit, format_size
 from holdfast.core.records.causes import CauseCode
-from holdfast.core.records.moves import BEFORE_SWITCH, ENDED, Move, MovePhase
-from holdfast.core.tasks.progress import Report
+from holdfast.core.records.moves import ENDED_MOVE_PHASES, PHASES_BEFORE_SWITCH, Move, MovePhase
+from holdfast.core.tasks.progress import ProgressReport
 from holdfast.core.view import STALLED_SECONDS as START_SECONDS
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of
@@ -47,7 +47,7 @@ _LATER_STAGE_TEXTS = {
 
 
 @dataclass(frozen=True, slots=True)
-class Copied:
+class CopyProgress:
     """The numbers of a move's copy. None means that a value is unknown."""
 
     stage: str | None = None
@@ -62,9 +62,9 @@ class Copied:
     """The speed in bytes per second."""
     seconds_left: float | None = None
     """The expected time until the first pass ends."""
-    pause: float | None = None
+    pause_seconds: float | None = None
     """The expected downtime in seconds: the last pass and the pod's shutdown delay."""
-    stalled: float | None = None
+    stalled_seconds: float | None = None
     """For how many seconds the first pass has moved no byte. None unless that is unusually long."""
 
 
@@ -73,39 +73,39 @@ def used_bytes(view: View, name: str) -> int | None:
     pod = view.pods.get(name)
     if pod is None or pod.reservation is None:
         return None
-    measurements = [view.used.get(volume.id) for volume in volumes_of(view, pod)]
+    measurements = [view.volume_use.get(volume.id) for volume in volumes_of(view, pod)]
     used_mb = [measurement.used for measurement in measurements if measurement is not None]
     if len(used_mb) != len(measurements):
         return None
     return round(sum(used_mb) * MEGABYTE)
 
 
-def copied(view: View, move: Move) -> Copied:
+def copy_progress(view: View, move: Move) -> CopyProgress:
     """Return the numbers of the move. They are empty if it copies nothing, or has ended in vain."""
-    if move.reattaches(view.pods.get(move.pod)):
-        return Copied()
+    if move.only_reattaches(view.pods.get(move.pod)):
+        return CopyProgress()
     if move.phase in (MovePhase.SWITCHED, MovePhase.DONE):
-        return Copied(done=move.size or 0, total=move.size)
-    if move.phase not in BEFORE_SWITCH:
-        return Copied()
+        return CopyProgress(done=move.size or 0, total=move.size)
+    if move.phase not in PHASES_BEFORE_SWITCH:
+        return CopyProgress()
     report = _last_report_of_sender(view, move)
     measured_bytes = used_bytes(view, move.pod)
     if report is None:
-        return Copied(total=measured_bytes, estimated=measured_bytes is not None)
+        return CopyProgress(total=measured_bytes, estimated=measured_bytes is not None)
     return _numbers_from_report(view, move, report, measured_bytes)
 
 
-def _last_report_of_sender(view: View, move: Move) -> Report | None:
+def _last_report_of_sender(view: View, move: Move) -> ProgressReport | None:
     """Return the last report of the current attempt to copy (the *session*), if there is one."""
     session = move.session
-    if session is None or not move.copies or session.over or session.sender is None:
+    if session is None or not move.wants_target or session.over or session.sender is None:
         return None
-    return view.progress.get(session.sender.id)
+    return view.task_progress.get(session.sender.id)
 
 
 def _numbers_from_report(
-    view: View, move: Move, report: Report, measured_bytes: int | None
-) -> Copied:
+    view: View, move: Move, report: ProgressReport, measured_bytes: int | None
+) -> CopyProgress:
     progress = report.progress
     total: int | None = None
     if progress.total:
@@ -114,7 +114,7 @@ def _numbers_from_report(
         total = measured_bytes
 
     idle_seconds = progress.idle
-    report_age = view.at - report.at
+    report_age = view.taken_at - report.at
     if report_age >= SILENT_SECONDS:  # a sender that has stopped reporting counts as idle
         idle_seconds += report_age
     rate = progress.rate if progress.rate and idle_seconds < PAUSED_SECONDS else None
@@ -132,15 +132,15 @@ def _numbers_from_report(
         delays = (spec.shutdown_delay for spec in view.service.pods if spec.type == pod_type)
         pause = progress.pause + next(delays, 0)
 
-    return Copied(
+    return CopyProgress(
         stage=progress.stage,
         done=progress.done,
         total=total,
         estimated=not progress.total and total is not None,
         rate=rate,
         seconds_left=seconds_left,
-        pause=pause,
-        stalled=idle_seconds if is_first_pass and idle_seconds >= STALLED_SECONDS else None,
+        pause_seconds=pause,
+        stalled_seconds=idle_seconds if is_first_pass and idle_seconds >= STALLED_SECONDS else None,
     )
 
 
@@ -149,15 +149,17 @@ def is_queued(view: View, move: Move) -> bool:
     if move.phase is not MovePhase.WAITING:
         return False
     pod_type = type_of(move.pod)
-    return any(other.copies for other in view.moves.values() if type_of(other.pod) == pod_type)
+    return any(
+        other.wants_target for other in view.moves.values() if type_of(other.pod) == pod_type
+    )
 
 
-def source_closed(view: View, move: Move) -> bool:
+def is_source_in_maintenance(view: View, move: Move) -> bool:
     """Return whether the source host is in maintenance, so that the instance cannot return."""
-    return move.source_host in view.evacuations or move.source_host in view.upkeep.cordons
+    return move.source_host in view.evacuations or move.source_host in view.maintenance.cordons
 
 
-def retired_by(view: View, move: Move) -> list[str]:
+def volumes_retired_by(view: View, move: Move) -> list[str]:
     """Return the ids of the volumes that the move has retired, and that still exist."""
     volume_ids: list[str] = []
     for retired in view.retired.values():
@@ -182,11 +184,11 @@ def fails_on_target(view: View, move: Move) -> bool:
     pod = view.pods.get(move.pod)
     if pod is None or move.phase is not MovePhase.SWITCHED:
         return False
-    is_failing = any(task.failures > 1 or task.uncertain for task in pod.tasks)
-    return is_failing and view.at - move.since >= START_SECONDS
+    is_failing = any(task.failure_count > 1 or task.uncertain for task in pod.tasks)
+    return is_failing and view.taken_at - move.since >= START_SECONDS
 
 
-def title(move: Move) -> str:
+def move_title(move: Move) -> str:
     """Return a title such as `move of db-0 from HOST to HOST`. An unknown target is left out."""
     text = f"move of {move.pod} from {move.source_host}"
     target_host = move.target_host or move.to  # the chosen host, or else the requested one
@@ -197,20 +199,20 @@ def title(move: Move) -> str:
     return text
 
 
-def state_of(view: View, move: Move) -> str:
+def describe_move_state(view: View, move: Move) -> str:
     """Return a line that says how far the move is, and what it waits for."""
-    if move.phase in ENDED:
+    if move.phase in ENDED_MOVE_PHASES:
         return f"{move.phase.value}: {move.message}" if move.message else move.phase.value
     pod = view.pods.get(move.pod)
-    if move.phase is MovePhase.SWITCHED and pod is not None and is_recent(pod):
+    if move.phase is MovePhase.SWITCHED and pod is not None and is_recently_restarted(pod):
         return f"{move.pod} is ready on {move.target_host}, and must stay so for min-ready-secs"
-    if move.reattaches(pod):
+    if move.only_reattaches(pod):
         return _describe_move_without_copy(view, move)
     if move.phase is MovePhase.SWITCHED:
         return f"the copy is proven equal, and {move.pod} starts on {move.target_host}"
 
     phrases = [f"{move.pod} is stopped"] if move.phase is MovePhase.STOPPED else []
-    phrases += _describe_numbers(copied(view, move), move.phase)
+    phrases += _describe_numbers(copy_progress(view, move), move.phase)
     text = ", ".join(phrases)
     wait = view.move_waits.get(move.pod)
     if wait is None:
@@ -226,11 +228,11 @@ def _describe_move_without_copy(view: View, move: Move) -> str:
     return f"{text}; {wait.text}" if wait else text
 
 
-def _describe_numbers(numbers: Copied, phase: MovePhase) -> Iterator[str]:
+def _describe_numbers(numbers: CopyProgress, phase: MovePhase) -> Iterator[str]:
     """Yield a phrase for each known value, such as `1.2 GB of 4.0 GB` and `40.0 MB/s`."""
     if numbers.stage is None:
         if numbers.total is not None:
-            yield f"about {size(numbers.total)} to copy, as of the last measurement"
+            yield f"about {format_size(numbers.total)} to copy, as of the last measurement"
         return
     if numbers.stage == transfer.READY and phase is MovePhase.STOPPED:
         yield "the last pass is next"
@@ -238,39 +240,39 @@ def _describe_numbers(numbers: Copied, phase: MovePhase) -> Iterator[str]:
         yield _LATER_STAGE_TEXTS[numbers.stage]
     if numbers.total:
         about = "about " if numbers.estimated else ""
-        yield f"{size(numbers.done)} of {about}{size(numbers.total)}"
+        yield f"{format_size(numbers.done)} of {about}{format_size(numbers.total)}"
     else:
-        yield size(numbers.done)
+        yield format_size(numbers.done)
     if numbers.rate:
-        yield f"{size(numbers.rate)}/s"
+        yield f"{format_size(numbers.rate)}/s"
     if numbers.seconds_left:
         yield f"about {duration(numbers.seconds_left)} left"
-    if numbers.pause is not None and phase is MovePhase.COPYING:
+    if numbers.pause_seconds is not None and phase is MovePhase.COPYING:
         bound = "at most " if numbers.stage == transfer.COPY else ""
-        pause = duration(max(numbers.pause, 1))
+        pause = duration(max(numbers.pause_seconds, 1))
         yield f"pause {bound}about {pause} plus the server's stop and start"
-    if numbers.stalled:
-        yield f"no data has moved for {duration(numbers.stalled)}"
+    if numbers.stalled_seconds:
+        yield f"no data has moved for {duration(numbers.stalled_seconds)}"
 
 
 def moves_under_way(view: View) -> Iterator[WorkItem]:
     """Yield an item for each move that has not ended, the oldest first. A move has no plan."""
     for move in sorted(view.moves.values(), key=lambda move: (move.ordered, move.pod)):
-        if move.phase in ENDED:
+        if move.phase in ENDED_MOVE_PHASES:
             continue
-        numbers = copied(view, move)
+        numbers = copy_progress(view, move)
         yield WorkItem(
             kind="move",
             name=move.pod,
             plan="",
             instance=move.pod,
             since=move.ordered,
-            text=f"{title(move)}: {state_of(view, move)}",
-            unit=Unit.BYTES,
+            text=f"{move_title(move)}: {describe_move_state(view, move)}",
+            unit=WorkUnit.BYTES,
             done=numbers.done,
             total=numbers.total,
             estimated=numbers.estimated,
             rate=numbers.rate,
             seconds_left=numbers.seconds_left,
-            stalled=numbers.stalled,
+            stalled_seconds=numbers.stalled_seconds,
         )

@@ -15,9 +15,16 @@ from statistics import median
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.ownership import is_adopting, why_not_ours
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY
-from holdfast.core.progress.item import WorkItem
+from holdfast.core.progress.work_item import WorkItem
 from holdfast.core.records.moves import MovePhase
-from holdfast.core.records.plan import AT_WORK, ONE_BY_ONE, UNDER_WAY, Plan, Status, Step
+from holdfast.core.records.plan import (
+    BEGUN_STATUSES,
+    LAUNCHED_STATUSES,
+    SERIAL_STRATEGIES,
+    Plan,
+    PlanStatus,
+    Step,
+)
 from holdfast.core.records.task_records import Task
 from holdfast.core.view import View
 
@@ -29,7 +36,7 @@ def plans_under_way(view: View) -> Iterator[WorkItem]:
     """Yield an item for each plan that has begun and has incomplete steps."""
     for plan in view.plans:
         steps = _steps_to_count(view, plan)
-        open_steps = [step for step in steps if step.status is not Status.COMPLETE]
+        open_steps = [step for step in steps if step.status is not PlanStatus.COMPLETE]
         if open_steps and _has_begun(view, plan, open_steps):
             yield _work_item(view, plan, steps, open_steps)
 
@@ -38,7 +45,7 @@ def _steps_to_count(view: View, plan: Plan) -> list[Step]:
     """Return the steps that belong to the plan's current work."""
     if plan.name == RECOVERY:
         # The recovery plan keeps the complete phases of earlier failures.
-        phases = [phase for phase in plan.phases if phase.status != Status.COMPLETE]
+        phases = [phase for phase in plan.phases if phase.status != PlanStatus.COMPLETE]
         steps = [step for phase in phases for step in phase.steps]
         return [step for step in steps if not _is_stopped_on_purpose(view, step.pod)]
     steps = [step for phase in plan.phases for step in phase.steps]
@@ -57,18 +64,18 @@ def _is_stopped_on_purpose(view: View, name: str) -> bool:
         return True
     pod = view.pods.get(name)
     reservation = pod.reservation if pod is not None else None
-    return reservation is not None and reservation.hostname in view.upkeep.cordons
+    return reservation is not None and reservation.hostname in view.maintenance.cordons
 
 
 def _has_begun(view: View, plan: Plan, open_steps: Sequence[Step]) -> bool:
     """Return whether the plan is running, and not only waiting to be started."""
-    if plan.has_runs:  # it is the plan of a backup or of its test restores
-        run_log = view.runs.get(plan.name)
+    if plan.is_backup_plan:  # it is the plan of a backup or of its test restores
+        run_log = view.backup_runs.get(plan.name)
         latest_run = run_log.latest if run_log is not None else None
         return latest_run is not None and not latest_run.ended and not plan.errors
     if plan.name in BUILT_IN or not plan.interrupted:
         return True
-    return any(step.status in AT_WORK for step in open_steps)
+    return any(step.status in BEGUN_STATUSES for step in open_steps)
 
 
 def _work_item(
@@ -77,25 +84,25 @@ def _work_item(
     kind, title = _kind_and_title(view, plan, open_steps)
     done = len(steps) - len(open_steps)
     launch_times = _launch_times(view, plan, steps)
-    phrases = [f"{done} of {len(steps)} {'instances' if plan.has_runs else 'steps'}"]
+    phrases = [f"{done} of {len(steps)} {'instances' if plan.is_backup_plan else 'steps'}"]
 
-    seconds_per_step = _usual_seconds_per_step(plan, launch_times, view.at)
+    seconds_per_step = _usual_seconds_per_step(plan, launch_times, view.taken_at)
     seconds_left = None
     if seconds_per_step is not None:
         phrases.append(f"{duration(seconds_per_step)} each")
         spent_on_current_step = 0.0
-        if open_steps[0].status in UNDER_WAY:
-            spent_on_current_step = min(view.at - launch_times[-1], seconds_per_step)
+        if open_steps[0].status in LAUNCHED_STATUSES:
+            spent_on_current_step = min(view.taken_at - launch_times[-1], seconds_per_step)
         remaining = seconds_per_step * len(open_steps) - spent_on_current_step
         if remaining:  # it is 0 when the last step has used up its usual time
             seconds_left = remaining
             phrases.append(f"about {duration(seconds_left)} left")
-    if plan.stopped or plan.status is Status.WAITING:
+    if plan.stopped or plan.status is PlanStatus.WAITING:
         phrases.append("paused")
 
     return WorkItem(
         kind=kind,
-        name=_backup_name(plan) if plan.has_runs else plan.name,
+        name=_backup_name(plan) if plan.is_backup_plan else plan.name,
         plan=plan.name,
         instance=None,
         since=_start_time(view, plan, open_steps, launch_times),
@@ -118,12 +125,14 @@ def _start_time(
     """Return when the work began. Without a record of that, take the first launch or wait."""
     if view.uninstalling is not None:
         return view.uninstalling.at
-    if plan.has_runs:
-        run = view.runs[plan.name].latest
+    if plan.is_backup_plan:
+        run = view.backup_runs[plan.name].latest
         if run is not None:
             return run.began
-    waiting_since = [view.starting[step.pod] for step in open_steps if step.pod in view.starting]
-    return min((*launch_times, *waiting_since), default=view.at)
+    waiting_since = [
+        view.starting_since[step.pod] for step in open_steps if step.pod in view.starting_since
+    ]
+    return min((*launch_times, *waiting_since), default=view.taken_at)
 
 
 def _kind_and_title(view: View, plan: Plan, open_steps: Sequence[Step]) -> tuple[str, str]:
@@ -136,7 +145,7 @@ def _kind_and_title(view: View, plan: Plan, open_steps: Sequence[Step]) -> tuple
         return RECOVERY, _recovery_title(view, open_steps)
     if plan.name == DECOMMISSION:
         return plan.name, plan.name
-    if plan.has_runs:
+    if plan.is_backup_plan:
         if plan.name in view.service.backups:
             return "backup", f"backup {_backup_name(plan)}"
         return "test-restore", f"test restore of {_backup_name(plan)}"
@@ -147,13 +156,13 @@ def _recovery_title(view: View, open_steps: Sequence[Step]) -> str:
     """Return what the recovery plan is doing: it also runs restores and operators' restarts."""
     pods = [view.pods[step.pod] for step in open_steps if step.pod in view.pods]
     # A restore sets the backup (`source`), or the address to which the instance returns (`home`).
-    if any(pod.home or pod.source for pod in pods):
+    if any(pod.address_before_restore or pod.restore_source for pod in pods):
         return "restore"
     for pod in pods:
-        if pod.replaced:
+        if pod.predecessor:
             return RECOVERY
         for task in pod.tasks:
-            if task.name not in view.service.backups and (task.failures or task.uncertain):
+            if task.name not in view.service.backups and (task.failure_count or task.uncertain):
                 return RECOVERY
     return "restart"
 
@@ -163,11 +172,11 @@ def _launch_times(view: View, plan: Plan, steps: Sequence[Step]) -> list[float]:
     launch_times = []
     for step in steps:
         pod = view.pods.get(step.pod)
-        is_launched = step.status is Status.COMPLETE or step.status in UNDER_WAY
+        is_launched = step.status is PlanStatus.COMPLETE or step.status in LAUNCHED_STATUSES
         if pod is None or not is_launched:
             continue
         task_times = [
-            task.launched
+            task.launched_at
             for task in pod.tasks
             if task.name in step.tasks and _is_from_current_run(view, plan, step, task)
         ]
@@ -178,15 +187,17 @@ def _launch_times(view: View, plan: Plan, steps: Sequence[Step]) -> list[float]:
 
 def _is_from_current_run(view: View, plan: Plan, step: Step, task: Task) -> bool:
     """Return whether the plan's current run has launched the task, and not an earlier run."""
-    if plan.name == DEPLOY and view.deployed != view.target_id:  # a deployment or an update
+    if (
+        plan.name == DEPLOY and view.deployed_config_id != view.target_id
+    ):  # a deployment or an update
         return task.config_id == view.target_id
     if plan.name in BUILT_IN:  # a complete step may have been launched long ago
-        return step.status is not Status.COMPLETE
-    if plan.has_runs:
-        run = view.runs[plan.name].latest
-        return run is not None and task.launched >= run.began
-    overrides = view.orders.get(plan.name)  # the record of the operator's `plan start`
-    return overrides is not None and task.run == overrides.run_id
+        return step.status is not PlanStatus.COMPLETE
+    if plan.is_backup_plan:
+        run = view.backup_runs[plan.name].latest
+        return run is not None and task.launched_at >= run.began
+    overrides = view.plan_overrides.get(plan.name)  # the record of the operator's `plan start`
+    return overrides is not None and task.plan_run == overrides.run_id
 
 
 def _usual_seconds_per_step(plan: Plan, launch_times: Sequence[float], now: float) -> float | None:
@@ -194,11 +205,11 @@ def _usual_seconds_per_step(plan: Plan, launch_times: Sequence[float], now: floa
 
     Return None if it predicts nothing: steps run in parallel, the plan waits, or a step is overdue.
     """
-    steps_are_serial = all(phase.strategy in ONE_BY_ONE for phase in plan.phases)
-    phases_are_serial = plan.strategy in ONE_BY_ONE or len(plan.phases) == 1
+    steps_are_serial = all(phase.strategy in SERIAL_STRATEGIES for phase in plan.phases)
+    phases_are_serial = plan.strategy in SERIAL_STRATEGIES or len(plan.phases) == 1
     if len(launch_times) < 2 or not steps_are_serial or not phases_are_serial:
         return None
-    if plan.status in (Status.WAITING, Status.DELAYED):
+    if plan.status in (PlanStatus.WAITING, PlanStatus.DELAYED):
         return None
     usual = median(later - earlier for earlier, later in pairwise(launch_times))
     is_overdue = now - launch_times[-1] > OVERDUE_FACTOR * usual

@@ -15,9 +15,9 @@ from holdfast.agent.ceph.rules.state import OVERHEAD, OVERHEAD_MB, PoolState
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.records.failures import LastFailure
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.replicated import ReplicatedVolume, StorageSeen
-from holdfast.core.records.sizes import ordered_size
-from holdfast.core.replicated.changes import STEADY_SECONDS, spec_of
+from holdfast.core.records.replicated import ObservedStorage, ReplicatedVolume
+from holdfast.core.records.sizes import requested_size
+from holdfast.core.replicated.changes import STEADY_SECONDS, spec_of_volume
 from holdfast.core.replicated.failover import launch_error
 from holdfast.core.replicated.lost_restores import is_rebuilt
 from holdfast.core.view import View
@@ -31,42 +31,44 @@ FRESH_SECONDS = 60.0
 # -- storages -----------------------------------------------------------------------------------
 
 
-def storages(view: View) -> dict[str, StorageSeen]:
+def storage_states(view: View) -> dict[str, ObservedStorage]:
     """Return by name the state of each storage that svc.yml names or that the service uses."""
     names = {volume.storage for spec in view.service.pods for volume in spec.replicated_volumes}
     names |= view.replicas.classes
-    return {name: view.replicas.storages.get(name, StorageSeen()) for name in sorted(names)}
+    return {name: view.replicas.storages.get(name, ObservedStorage()) for name in sorted(names)}
 
 
 def _are_all_storages_available(view: View) -> bool:
     """Return whether the service has storages, and each has listed its images and is usable."""
-    names = storages(view)
-    return bool(names) and not any(view.replicas.why_away(name) for name in names)
+    names = storage_states(view)
+    return bool(names) and not any(view.replicas.why_unavailable(name) for name in names)
 
 
 def fresh_pool(view: View, storage: str) -> PoolState | None:
     """Return the state of the storage's pool. None if it is too old, or a later poll has failed."""
     state = view.replicas.storages.get(storage)
-    if state is None or view.at - state.at > FRESH_SECONDS:
+    if state is None or view.taken_at - state.at > FRESH_SECONDS:
         return None
-    has_failed_since = state.trouble is not None and state.trouble.since > state.at
+    has_failed_since = state.failure is not None and state.failure.since > state.at
     return None if has_failed_since else state.pool
 
 
 # -- the volumes of an instance -----------------------------------------------------------------
 
 
-def replicated_of(view: View, pod: Pod | None) -> list[ReplicatedVolume]:
+def replicated_volumes_of(view: View, pod: Pod | None) -> list[ReplicatedVolume]:
     """Return the records of the replicated volumes that the instance uses."""
     if pod is None:
         return []
     records = view.replicas.volumes
-    return [records[volume_id] for volume_id in pod.replicated if volume_id in records]
+    return [records[volume_id] for volume_id in pod.replicated_volume_ids if volume_id in records]
 
 
 def missing_images(view: View, pod: Pod) -> list[str]:
     """Return the ids of the instance's volumes that were created, but that their storage lacks."""
-    return view.replicas.lacking(volume.id for volume in volumes_of(view, pod) if volume.created)
+    return view.replicas.with_missing_image(
+        volume.id for volume in volumes_of(view, pod) if volume.created
+    )
 
 
 def unknown_volumes(view: View, pod: Pod) -> list[str]:
@@ -74,10 +76,10 @@ def unknown_volumes(view: View, pod: Pod) -> list[str]:
 
     The list is empty while any storage is unavailable, because that storage may have the volumes.
     """
-    found_in_storage = view.replicas.found.get(pod.name, ())
+    found_in_storage = view.replicas.found_by_instance.get(pod.name, ())
     volume_ids = [
         volume_id
-        for volume_id in pod.replicated
+        for volume_id in pod.replicated_volume_ids
         if volume_id not in view.replicas.volumes and volume_id not in found_in_storage
     ]
     return volume_ids if volume_ids and _are_all_storages_available(view) else []
@@ -89,8 +91,12 @@ def is_without_volume(view: View, pod: Pod) -> bool:
     This concerns an instance whose record `--rebuild` has made, after the records were lost. Such
     a record names no volume, so the instance's volume must be found by its claim.
     """
-    is_waiting = is_rebuilt(pod) and pod.reservation is None and pod.name in view.upkeep.down
-    return is_waiting and pod.name not in view.replicas.found and _are_all_storages_available(view)
+    is_waiting = is_rebuilt(pod) and pod.reservation is None and pod.name in view.maintenance.down
+    return (
+        is_waiting
+        and pod.name not in view.replicas.found_by_instance
+        and _are_all_storages_available(view)
+    )
 
 
 def mounted_epochs(pod: Pod) -> dict[str, int]:
@@ -100,7 +106,7 @@ def mounted_epochs(pod: Pod) -> dict[str, int]:
 
 def is_fenced(view: View, pod: Pod) -> bool:
     """Return whether a later launch has taken a volume away from the instance's last executor."""
-    epochs = mounted_epochs(pod) if pod.replicated else {}
+    epochs = mounted_epochs(pod) if pod.replicated_volume_ids else {}
     for storage in view.replicas.storages.values():
         images = storage.images
         if images is None:
@@ -115,13 +121,13 @@ def is_fenced(view: View, pod: Pod) -> bool:
 # -- the state of one volume --------------------------------------------------------------------
 
 
-def growing_to(view: View, volume: ReplicatedVolume) -> int | None:
+def pending_size_mb(view: View, volume: ReplicatedVolume) -> int | None:
     """Return the size in MB to which the volume's image must grow. None if it is large enough."""
-    spec = spec_of(view.service, volume)
+    spec = spec_of_volume(view.service, volume)
     if spec is None:
         return None
     # An operator's command can ask for more than svc.yml does.
-    wanted_mb = max(spec.size_mb, ordered_size(view.sizes, volume.pod, volume.path))
+    wanted_mb = max(spec.size_mb, requested_size(view.sizes, volume.pod, volume.path))
     return wanted_mb if wanted_mb > volume.size_mb else None
 
 
@@ -143,18 +149,18 @@ def pending_change(view: View, volume: ReplicatedVolume) -> str:
         return "be created"
     if volume.foreign:  # it is of another installation, and is taken over only if it is in use
         return "be taken over" if volume.left is None else ""
-    if wanted_mb := growing_to(view, volume):
+    if wanted_mb := pending_size_mb(view, volume):
         return f"grow to {wanted_mb} MB"
     if volume.drop:
         return f"have its snapshot {volume.drop[0]} removed"
     if volume.take:
         return f"get the snapshot {volume.take[0]}"
-    if source := copied_from(view, volume):
+    if source := unfinished_clone_source(view, volume):
         return f"finish its copy from {source}"
     return ""
 
 
-def copied_from(view: View, volume: ReplicatedVolume) -> str:
+def unfinished_clone_source(view: View, volume: ReplicatedVolume) -> str:
     """Return the volume or service from which a clone still copies its data; "" if none."""
     image = view.replicas.image_of(volume)
     if image is None or not image.has_parent:
@@ -173,7 +179,7 @@ def claim_of(view: View, volume: ReplicatedVolume) -> Claim | None:
 # -- damaged file systems -----------------------------------------------------------------------
 
 
-def damage(view: View, volume: ReplicatedVolume) -> tuple[LastFailure, str] | None:
+def find_damage(view: View, volume: ReplicatedVolume) -> tuple[LastFailure, str] | None:
     """Return the task failure that shows the volume to be damaged, with the error's text.
 
     Return None if no failure shows that, or if the volume's instance has left the volume.
@@ -193,10 +199,10 @@ def _damage_found_by_executor(
 ) -> tuple[LastFailure, str] | None:
     """Return a failure in which the executor has named the volume, unless it is superseded."""
     for task in pod.tasks:
-        failure = task.failed
+        failure = task.last_failure
         if failure is None or volume.path not in failure.damaged_volumes:
             continue
-        if task.failures and not _is_superseded(view, pod, failure):
+        if task.failure_count and not _is_superseded(view, pod, failure):
             return failure, failure.text
     return None
 
@@ -204,13 +210,13 @@ def _damage_found_by_executor(
 def _is_superseded(view: View, pod: Pod, failure: LastFailure) -> bool:
     """Return whether a task launched after the failure has worked, or has failed much later."""
     for task in pod.tasks:
-        if task.launched < failure.at:
+        if task.launched_at < failure.at:
             continue
         if task.state is TaskState.FINISHED:
             return True
-        if task.state is TaskState.RUNNING and view.at - task.since >= STEADY_SECONDS:
+        if task.state is TaskState.RUNNING and view.taken_at - task.since >= STEADY_SECONDS:
             return True
-        if task.failed is not None and task.failed.at - failure.at >= STEADY_SECONDS:
+        if task.last_failure is not None and task.last_failure.at - failure.at >= STEADY_SECONDS:
             return True
     return False
 
@@ -226,14 +232,14 @@ def _damage_found_by_driver(
         return None
     measurement = view.evidence.volumes.get(volume.id)
     for task in pod.tasks:
-        failure = task.failed
+        failure = task.last_failure
         error = launch_error(task)
         if failure is None or error is None or error.fault is not Fault.DAMAGED:
             continue
-        is_current_failure = task.failures > 0 or failure.at >= task.since
-        concerns_volume = volume.id in error.text or pod.replicated == (volume.id,)
+        is_current_failure = task.failure_count > 0 or failure.at >= task.since
+        concerns_volume = volume.id in error.text or pod.replicated_volume_ids == (volume.id,)
         # Only an executor that has mounted the volume can report a measurement of it.
-        was_mounted_since = measurement is not None and measurement.heard > failure.at
+        was_mounted_since = measurement is not None and measurement.reported_at > failure.at
         if is_current_failure and concerns_volume and not was_mounted_since:
             return failure, error.text
     return None

@@ -10,14 +10,15 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
 from holdfast.agent.ceph.rules.state import HostCopy, PoolState
-from holdfast.core.progress.replicated import fresh_pool, storages
-from holdfast.core.replicated.near_copy import host_of
+from holdfast.core.progress.replicated import fresh_pool, storage_states
+from holdfast.core.replicated.near_copy import ceph_host_of
 from holdfast.core.view import View
 
 
 @dataclass(frozen=True, slots=True)
 class _Machine:
-    """The little that is known of a host here, in the form that `host_of` matches with Ceph's."""
+    """The little that is known of a host here, in the form that `ceph_host_of` matches with
+    Ceph's."""
 
     hostname: str
     ip: str
@@ -33,15 +34,15 @@ def _ceph_hosts_with_data(
     ip_by_host = {reservation.hostname: reservation.ip for reservation in reservations}
     ceph_hosts = {}
     for host in hosts:
-        ceph_host = host_of(pool, _Machine(host, ip_by_host.get(host, host)))
+        ceph_host = ceph_host_of(pool, _Machine(host, ip_by_host.get(host, host)))
         if ceph_host is not None and ceph_host.share:
             ceph_hosts[host] = ceph_host
     return ceph_hosts
 
 
-def copies_held(view: View, hosts: Collection[str]) -> Iterator[tuple[str, str]]:
+def storage_host_warnings(view: View, hosts: Collection[str]) -> Iterator[tuple[str, str]]:
     """Yield each of the hosts that has data of a storage, with a warning for the operator."""
-    for name, storage in storages(view).items():
+    for name, storage in storage_states(view).items():
         if storage.pool is None:
             continue
         for host in _ceph_hosts_with_data(view, storage.pool, hosts):
@@ -52,13 +53,15 @@ def copies_held(view: View, hosts: Collection[str]) -> Iterator[tuple[str, str]]
             yield host, warning
 
 
-def stopped_writes(view: View, hosts: Collection[str], as_it_is: bool = True) -> Iterator[str]:
+def write_stop_warnings(
+    view: View, hosts: Collection[str], use_current_state: bool = True
+) -> Iterator[str]:
     """Yield a warning for each storage whose writes may stop if all these hosts go down together.
 
     By default, copies that a pool currently lacks also count as lost. Without `use_current_state`,
     each pool is assumed to be healthy, which suits the planning of a later maintenance.
     """
-    for name, storage in storages(view).items():
+    for name, storage in storage_states(view).items():
         pool = storage.pool
         if pool is None:
             continue
@@ -66,10 +69,10 @@ def stopped_writes(view: View, hosts: Collection[str], as_it_is: bool = True) ->
         if not ceph_hosts:
             continue
         host_list = ", ".join(ceph_hosts)
-        if as_it_is and fresh_pool(view, name) is None:
+        if use_current_state and fresh_pool(view, name) is None:
             yield f"{host_list} had copies of storage {name}, which does not answer now"
             continue
-        copies = _fewest_current_copies(pool) if as_it_is else pool.copies
+        copies = _fewest_current_copies(pool) if use_current_state else pool.copies
         remaining_copies = copies - _count_failure_domains(pool, ceph_hosts.values())
         if remaining_copies < pool.copies_for_writes:
             yield (

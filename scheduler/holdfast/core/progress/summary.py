@@ -6,10 +6,10 @@ from dcos-commons or Marathon, and is listed like a plan.
 """
 
 from holdfast.core.progress.adoption import adoption_under_way
-from holdfast.core.progress.item import WorkItem
+from holdfast.core.progress.backup_tasks import backup_tasks_under_way
 from holdfast.core.progress.moves import moves_under_way
 from holdfast.core.progress.plans import plans_under_way
-from holdfast.core.progress.transfers import transfers
+from holdfast.core.progress.work_item import WorkItem
 from holdfast.core.view import View
 
 
@@ -18,7 +18,7 @@ def all_work(view: View) -> list[WorkItem]:
 
     A plan with only one step is left out while its backup task runs, because the task says more.
     """
-    task_items = list(transfers(view))
+    task_items = list(backup_tasks_under_way(view))
     items: list[WorkItem] = []
     for plan_item in (*adoption_under_way(view), *plans_under_way(view)):
         tasks_of_plan = [task for task in task_items if task.plan == plan_item.plan]

@@ -13,7 +13,9 @@ from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.task_env import Domains, env_name, service_domain
 
 
-def values(service: ServiceSpec, pods: Mapping[str, Pod], domains: Domains) -> dict[str, str]:
+def address_variables(
+    service: ServiceSpec, pods: Mapping[str, Pod], domains: Domains
+) -> dict[str, str]:
     """Return the variables of the service, of its pod types and of its instances, by name.
 
     `pods` has the records of the instances, by instance name. An instance without a reservation or
@@ -24,7 +26,7 @@ def values(service: ServiceSpec, pods: Mapping[str, Pod], domains: Domains) -> d
         type_prefix = env_name(spec.type)
         ips = []
         for index in range(spec.count):
-            reservation, ip = place(pods, spec, index)
+            reservation, ip = reservation_and_address(pods, spec, index)
             if reservation is None or ip is None:
                 continue
             ips.append(ip)
@@ -40,7 +42,9 @@ def values(service: ServiceSpec, pods: Mapping[str, Pod], domains: Domains) -> d
     return variables
 
 
-def values_of_one(variables: Mapping[str, str], instance: str, prefix: str) -> dict[str, str]:
+def variables_of_instance(
+    variables: Mapping[str, str], instance: str, prefix: str
+) -> dict[str, str]:
     """Return the variables of one instance, with `prefix` in place of the instance's name.
 
     For the instance `db-0` and the prefix `PEER`, `DB_0_IP` becomes `PEER_IP`.
@@ -53,7 +57,7 @@ def values_of_one(variables: Mapping[str, str], instance: str, prefix: str) -> d
     }
 
 
-def place(
+def reservation_and_address(
     pods: Mapping[str, Pod], spec: PodSpec, index: int
 ) -> tuple[Reservation | None, str | None]:
     """Return the reservation and the IP address of an instance; two Nones if it has no reservation.

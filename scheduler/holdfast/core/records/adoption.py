@@ -15,7 +15,7 @@ from holdfast.releases import REQUIRES
 ADOPTION_PATH = "adoption"
 """The path of the record among the service's records in ZooKeeper."""
 
-FEATURE = "adoption"
+ADOPTION_FEATURE = "adoption"
 """The feature that the records of an adoption require. A release of Holdfast that does not know a
 required feature refuses to open the records."""
 
@@ -45,10 +45,10 @@ class Adoption:
     """The time of the operator's last command about the adoption, in seconds since the epoch."""
 
 
-ADOPTION = Codec(Adoption)
+ADOPTION_CODEC = Codec(Adoption)
 """Converts an `Adoption` to JSON and back."""
 
 
 def adoption_to_json(record: Adoption) -> dict[str, Any]:
     """Return the JSON to store: the fields, and the feature that a reader must know."""
-    return {**ADOPTION.to_json(record), REQUIRES: [FEATURE]}
+    return {**ADOPTION_CODEC.to_json(record), REQUIRES: [ADOPTION_FEATURE]}

@@ -15,11 +15,11 @@ from typing import Any, NamedTuple
 
 from holdfast.core.records.causes import Cause, cause_from_json, cause_to_json
 
-BACKUPS = "backups/"
+BACKUPS_FOLDER = "backups/"
 """The folder of the `BackupRecord`s in ZooKeeper. Each record is named after its plan."""
 
 
-class BackupOf(NamedTuple):
+class BackupSubject(NamedTuple):
     """A plan of backups, together with the instance or pod type whose backups are meant."""
 
     plan: str
@@ -28,7 +28,7 @@ class BackupOf(NamedTuple):
     """The name of a pod instance or a pod type. Without a plan it is the name of the repository."""
 
 
-class FindingKind(Enum):
+class BackupFindingKind(Enum):
     """The kinds of findings about backups. The values are not stored."""
 
     FAILED = auto()
@@ -61,11 +61,11 @@ class FindingKind(Enum):
     """The disk of a repository is nearly full."""
 
 
-class Finding(NamedTuple):
+class BackupFinding(NamedTuple):
     """A problem or a remark about backups that operators are shown."""
 
-    kind: FindingKind
-    of: BackupOf
+    kind: BackupFindingKind
+    subject: BackupSubject
     """The backups, or the repository, that the finding is about."""
     since: float
     """When the situation began."""
@@ -76,7 +76,7 @@ class Finding(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Trial:
+class RestoreTestResult:
     """The result of the last test restore that an instance has carried out."""
 
     at: float
@@ -85,14 +85,14 @@ class Trial:
     """Why the test restore failed; None if it passed."""
 
 
-class Seen(NamedTuple):
+class BackupSearchResult(NamedTuple):
     """The result of looking for an instance's last good backup in the repositories."""
 
-    made: float
+    recorded_at: float
     """When that backup began, according to the records at the time of the search."""
-    newest: float
+    newest_found_at: float
     """When the newest backup in the repositories began; 0 if the instance has no backup there."""
-    elsewhere: bool = False
+    only_in_previous_repository: bool = False
     """Whether the backup is only in a repository that `to` in svc.yml no longer names."""
 
 
@@ -106,7 +106,7 @@ class BackupRecord:
     """When the scheduler first had to make these backups."""
     made: Mapping[str, float] = field(default_factory=dict)
     """When the last good backup of each instance began."""
-    trials: Mapping[str, Trial] = field(default_factory=dict)
+    trials: Mapping[str, RestoreTestResult] = field(default_factory=dict)
     """The last test restore that each instance has carried out."""
     left: Mapping[str, float] = field(default_factory=dict)
     """When the newest remaining backup began, or 0 if none remains. An instance is listed only if
@@ -116,28 +116,30 @@ class BackupRecord:
     its present volumes. This is recorded only under the site policy's rule `max-backup-age`."""
 
     @property
-    def existing(self) -> dict[str, float]:
+    def last_existing_by_instance(self) -> dict[str, float]:
         """When the newest good backup that still exists began, for each instance that has one."""
         times = {}
         for instance in self.made:
-            began = self.last_of(instance)
+            began = self.last_existing_of(instance)
             if began:
                 times[instance] = began
         return times
 
-    def last_of(self, instance: str) -> float:
+    def last_existing_of(self, instance: str) -> float:
         """Return when the instance's newest good backup that still exists began; 0 without one."""
         last_made = self.made.get(instance, 0.0)
         newest_remaining = self.left.get(instance, last_made)
         return min(last_made, newest_remaining)
 
 
-def _trial_to_json(trial: Trial) -> dict[str, Any]:
+def _trial_to_json(trial: RestoreTestResult) -> dict[str, Any]:
     return {"at": trial.at, "fault": cause_to_json(trial.fault) if trial.fault else None}
 
 
-def _trial_from_json(data: Mapping[str, Any]) -> Trial:
-    return Trial(data["at"], None if data["fault"] is None else cause_from_json(data["fault"]))
+def _trial_from_json(data: Mapping[str, Any]) -> RestoreTestResult:
+    return RestoreTestResult(
+        data["at"], None if data["fault"] is None else cause_from_json(data["fault"])
+    )
 
 
 def backup_to_json(record: BackupRecord) -> dict[str, Any]:

@@ -12,11 +12,11 @@ backup. The functions read the ledger, which has all records of one service in m
 from collections.abc import Iterator, Mapping
 
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core.records.backups import BackupOf, Finding, FindingKind
+from holdfast.core.records.backup_turns import mode_of
+from holdfast.core.records.backups import BackupFinding, BackupFindingKind, BackupSubject
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.overrides import AFTER_REBUILD, awaits_operator
+from holdfast.core.records.overrides import AFTER_REBUILD_MESSAGE, is_held_after_rebuild
 from holdfast.core.records.pods import BackupSource, Pod
-from holdfast.core.records.turns import mode_of
 from holdfast.service.instance_names import service_key, type_of
 from holdfast.service.model import BackupSpec, backup_task, trial_plan
 
@@ -27,30 +27,30 @@ def needed_backups(ledger: Ledger) -> Iterator[tuple[str, BackupSource]]:
     The receiver is the instance that gets the data: `db-0`, or `db-0 of SERVICE` for an instance of
     another service. A restore counts while it runs, and also while its command still waits.
     """
-    for receiver, source in ledger.index.restoring.items():
+    for receiver, source in ledger.index.restore_sources.items():
         is_backup_of_this_service = not source.service
         if is_backup_of_this_service:
             yield receiver, source
     for restore in ledger.observed.restores.waiting.values():
         yield from restore.sources.items()
-    yield from ledger.observed.restores.of_others.items()
+    yield from ledger.observed.restores.needed_by_other_services.items()
 
 
-def removes(backup: BackupSpec) -> bool:
+def removes_old_backups(backup: BackupSpec) -> bool:
     """Return whether svc.yml asks the section's task to remove old backups after a new one."""
     return bool(backup.keep or backup.prune)
 
 
-def why_spared(ledger: Ledger, instance: str, backup: BackupSpec) -> str | None:
+def why_removal_forbidden(ledger: Ledger, instance: str, backup: BackupSpec) -> str | None:
     """Return why a backup task that the instance starts now must not remove old backups.
 
     Return None if the task may remove them, or if its section never removes any.
     """
-    if not removes(backup):
+    if not removes_old_backups(backup):
         return None
     # After lost records were rebuilt, nothing is removed until an operator has resumed the work.
-    if awaits_operator(ledger.orders):
-        return AFTER_REBUILD
+    if is_held_after_rebuild(ledger.plan_overrides):
+        return AFTER_REBUILD_MESSAGE
     for receiver, source in needed_backups(ledger):
         if source.backup == backup.name:
             return f"the restore of {receiver} needs a backup"
@@ -61,17 +61,19 @@ def why_spared(ledger: Ledger, instance: str, backup: BackupSpec) -> str | None:
     return None
 
 
-def suspended(ledger: Ledger, now: float) -> Iterator[Finding]:
+def suspended_removal_findings(ledger: Ledger, now: float) -> Iterator[BackupFinding]:
     """Yield a finding for each section that removes no old backups because of a restore.
 
     Operators must know this, because a restore that never ends would let the repository fill.
     """
     receiver_by_section = {source.backup: receiver for receiver, source in needed_backups(ledger)}
     for plan, (pod_spec, backup) in ledger.service.backups.items():
-        if backup.name in receiver_by_section and removes(backup):
+        if backup.name in receiver_by_section and removes_old_backups(backup):
             receiver = receiver_by_section[backup.name]
             text = f"{plan} removes no old backups until the restore of {receiver} ends"
-            yield Finding(FindingKind.NOT_PRUNED, BackupOf(plan, pod_spec.type), now, text)
+            yield BackupFinding(
+                BackupFindingKind.NOT_PRUNED, BackupSubject(plan, pod_spec.type), now, text
+            )
 
 
 def _instances_with_test_restore(ledger: Ledger, plan: str) -> Iterator[str]:
@@ -89,7 +91,7 @@ def _instances_with_test_restore(ledger: Ledger, plan: str) -> Iterator[str]:
             yield run.only
 
 
-def may_remove(ledger: Ledger, pod: Pod, section: str, maker: str) -> bool:
+def may_remove_backups_of(ledger: Ledger, pod: Pod, section: str, maker: str) -> bool:
     """Return whether `pod` runs a backup task that may remove backups of the instance `maker`.
 
     `section` is the name of the section in svc.yml. Only the memory of this scheduler process says
@@ -99,12 +101,12 @@ def may_remove(ledger: Ledger, pod: Pod, section: str, maker: str) -> bool:
     task = pod.task(backup_task(section))
     if task is None or task.dead:
         return False
-    harmless_task_id = ledger.observed.restores.sparing.get((pod.name, task.name))
+    harmless_task_id = ledger.observed.restores.launches_without_removal.get((pod.name, task.name))
     if task.id == harmless_task_id:
         return False
     task_specs = ledger.spec_of(pod).tasks
     backup = next((spec.backup for spec in task_specs if spec.name == task.name), None)
-    if backup is None or not removes(backup):
+    if backup is None or not removes_old_backups(backup):
         return False
     if mode_of(pod, task, backup) is not Mode.BACK_UP:  # the same task also restores and checks
         return False
@@ -114,7 +116,7 @@ def may_remove(ledger: Ledger, pod: Pod, section: str, maker: str) -> bool:
     return backs_up_for_all and pod.type == type_of(maker)
 
 
-def maker_of(receiver: str, source: BackupSource) -> str:
+def instance_that_made(receiver: str, source: BackupSource) -> str:
     """Return the instance that has made the backup, for a pair that `needed_backups` yields."""
     if source.instance:
         return source.instance
@@ -122,16 +124,18 @@ def maker_of(receiver: str, source: BackupSource) -> str:
     return receiver.partition(" ")[0]
 
 
-def tell_of_copies(ledgers: Mapping[str, Ledger]) -> None:
+def share_needed_backups(ledgers: Mapping[str, Ledger]) -> None:
     """Record in each ledger which of the service's backups other services are being restored from.
 
     `ledgers` has the ledgers of all services of the framework, by service name.
     """
     needed_by_service: dict[str, dict[str, BackupSource]] = {}
     for service, ledger in ledgers.items():
-        for instance, source in ledger.index.restoring.items():
+        for instance, source in ledger.index.restore_sources.items():
             if source.service:
                 needed = needed_by_service.setdefault(service_key(source.service), {})
                 needed[f"{instance} of {service}"] = source
     for service, ledger in ledgers.items():
-        ledger.observed.restores.of_others = needed_by_service.get(service_key(service), {})
+        ledger.observed.restores.needed_by_other_services = needed_by_service.get(
+            service_key(service), {}
+        )

@@ -10,8 +10,8 @@ from dataclasses import dataclass, replace
 
 from holdfast.agent.backup.rules import retention
 from holdfast.agent.backup.rules.contents import Snapshot, Stored, backups_in
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.agent.backup.rules.manifest import Manifest
-from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.service.instance_names import type_and_index, type_of
 
 MOST_NAMES_IN_MESSAGE = 10
@@ -19,7 +19,7 @@ MOST_NAMES_IN_MESSAGE = 10
 
 
 @dataclass(frozen=True, slots=True, order=True)
-class Place:
+class BackupFolder:
     """A folder in a repository. It has the backups of one instance for one section of svc.yml."""
 
     repository: str
@@ -32,7 +32,7 @@ class Place:
         return self.folder.split("/")[1]
 
     @property
-    def name(self) -> str:
+    def section(self) -> str:
         """The section under `backups` in svc.yml that writes to the folder, or once did."""
         return self.folder.split("/")[2]
 
@@ -52,9 +52,9 @@ class Backup:
         return self.stored.short_id
 
     @property
-    def place(self) -> Place:
+    def place(self) -> BackupFolder:
         """The folder that has the backup."""
-        return Place(self.repository, self.stored.folder)
+        return BackupFolder(self.repository, self.stored.folder)
 
     @property
     def instance(self) -> str:
@@ -64,7 +64,7 @@ class Backup:
     @property
     def name(self) -> str:
         """The section under `backups` in svc.yml that has made the backup."""
-        return self.place.name
+        return self.place.section
 
     @property
     def manifest(self) -> Manifest | None:
@@ -94,18 +94,18 @@ class Backup:
         """Why this release of Holdfast must neither read nor remove the backup; "" if it may."""
         return self.stored.unsupported
 
-    def is_like(self, other: "Backup") -> bool:
+    def has_same_instance_and_section(self, other: "Backup") -> bool:
         """Return whether the same instance has made both backups, for the same section."""
         return (self.name, self.instance) == (other.name, other.instance)
 
 
 @dataclass(frozen=True, slots=True)
-class Unread:
+class ListingGap:
     """A part of a repository that may have backups which the listing lacks."""
 
     repository: str
     """The name of the repository."""
-    trouble: Trouble
+    failure_kind: FailureCode
     """The kind of failure, as a code of the backup program."""
     why: str
     """The cause and the remedy, as a message for operators."""
@@ -114,24 +114,24 @@ class Unread:
 
 
 @dataclass(frozen=True, slots=True)
-class Found:
+class BackupListing:
     """A listing of backups. It proves that a backup does not exist only if it has no `gaps`."""
 
     backups: tuple[Backup, ...] = ()
     """The complete backups, the latest first."""
-    unread: tuple[Unread, ...] = ()
+    gaps: tuple[ListingGap, ...] = ()
     """The parts of repositories that may have more backups."""
     incomplete: tuple[Backup, ...] = ()
     """The backups that still lack their manifest, the latest first."""
-    folders: frozenset[Place] = frozenset()
+    folders: frozenset[BackupFolder] = frozenset()
     """The folders that exist and were read."""
 
     @property
-    def unreadable(self) -> dict[str, str]:
+    def gap_messages(self) -> dict[str, str]:
         """One message about all `gaps` of each repository, by the name of the repository."""
         # By repository, and then by the gap's message: the instances that are affected.
         grouped: dict[str, dict[str, list[str]]] = {}
-        for gap in self.unread:
+        for gap in self.gaps:
             instances_by_reason = grouped.setdefault(gap.repository, {})
             instances_by_reason.setdefault(gap.why, []).append(gap.instance)
         messages = {}
@@ -141,14 +141,14 @@ class Found:
             )
         return messages
 
-    def with_id(self, short_id: str) -> Backup | None:
+    def find_by_id(self, short_id: str) -> Backup | None:
         """Return the backup with that short id, complete or not; None if the listing lacks it."""
         for backup in (*self.backups, *self.incomplete):
             if backup.id == short_id:
                 return backup
         return None
 
-    def preferring(self, is_preferred: Callable[[Backup], bool]) -> "Found":
+    def preferring(self, is_preferred: Callable[[Backup], bool]) -> "BackupListing":
         """Return the listing with each preferred backup before other backups of the same id.
 
         An id can occur twice, because a repository may be a copy of another repository.
@@ -159,7 +159,7 @@ class Found:
         )
         return replace(self, backups=tuple(backups))
 
-    def last_of_their_data(self) -> frozenset[str]:
+    def ids_of_last_copies(self) -> frozenset[str]:
         """Return the short ids of the good backups whose data is in no later good backup.
 
         Backups are compared in the same groups as for the option `keep` of svc.yml. A group has the
@@ -178,9 +178,9 @@ class Found:
         return frozenset(short_ids)
 
 
-def listing(
-    folders: Iterable[tuple[Place, Sequence[Snapshot]]], unread: Iterable[Unread] = ()
-) -> Found:
+def build_listing(
+    folders: Iterable[tuple[BackupFolder, Sequence[Snapshot]]], gaps: Iterable[ListingGap] = ()
+) -> BackupListing:
     """Return the listing of the folders that were read. Each folder comes with its snapshots."""
     snapshots_by_folder = dict(folders)
     backups = []
@@ -189,9 +189,9 @@ def listing(
             if not stored.is_foreign:  # a foreign snapshot was made by hand, not by Holdfast
                 backups.append(Backup(folder.repository, stored))
     backups.sort(key=lambda backup: (-backup.at, backup.id))
-    return Found(
+    return BackupListing(
         backups=tuple(backup for backup in backups if backup.stored.complete),
-        unread=tuple(unread),
+        gaps=tuple(gaps),
         incomplete=tuple(backup for backup in backups if not backup.stored.complete),
         folders=frozenset(snapshots_by_folder),
     )

@@ -107,20 +107,20 @@ class CauseCode(StrEnum):
     """An operator's command or a drill wants to stop the instance."""
 
 
-STARTS_EMPTY = (CauseCode.OPERATOR_REPLACE, CauseCode.POLICY_REPLACE, CauseCode.MARKED_GONE)
+REPLACEMENT_CODES = (CauseCode.OPERATOR_REPLACE, CauseCode.POLICY_REPLACE, CauseCode.MARKED_GONE)
 """The codes of a replacement: the instance leaves its volumes, and gets empty ones."""
 
-LEFT_TO_PEERS = (*STARTS_EMPTY, CauseCode.DECOMMISSIONED)
+CODES_RELYING_ON_PEERS = (*REPLACEMENT_CODES, CauseCode.DECOMMISSIONED)
 """The codes after which only the other instances of the pod type can still serve the data."""
 
-SHARED = "shared"
+PEERS_HAVE_COPY = "shared"
 """A subject for the codes in `CODES_RELYING_ON_PEERS`. It says that the other instances had copies
 of the retired volume's data, and that their present data descends from those copies."""
 
-RESIZES = (CauseCode.VOLUME_GROWS, CauseCode.VOLUME_SHRINKS)
+RESIZE_CODES = (CauseCode.VOLUME_GROWS, CauseCode.VOLUME_SHRINKS)
 """The codes of a restart that changes the size of a volume."""
 
-OF_MOVES = (CauseCode.MOVING, CauseCode.MOVED, CauseCode.HALF_COPY)
+MOVE_CODES = (CauseCode.MOVING, CauseCode.MOVED, CauseCode.HALF_COPY)
 """The codes of moves. Only a release that knows the feature `moves` may read a record with one."""
 
 
@@ -160,18 +160,18 @@ MOVING = Cause(CauseCode.MOVING, "it moves to another agent")
 HALF_COPY = Cause(CauseCode.HALF_COPY, "the half copy of a move that did not finish")
 """Why the target of a move is retired, if the target is known to have only an unfinished copy."""
 
-KEPT = "kept"
+KEEP_HALF_COPY = "kept"
 """A subject for the code HALF_COPY. It says that the volumes are not destroyed automatically."""
 
 KEPT_TARGET = Cause(
     CauseCode.HALF_COPY,
     "the target of a move that did not finish. It may have OTHER files than the copy: look first",
-    KEPT,
+    KEEP_HALF_COPY,
 )
 """Why the target of a move is retired, if the contents of the target are not known."""
 
 
-def reported(text: str) -> Cause:
+def plain_cause(text: str) -> Cause:
     """Return a cause that only carries a message, and on which no decision depends."""
     return Cause(CauseCode.OTHER, text) if text else NO_MESSAGE
 
@@ -182,10 +182,10 @@ def may_lose_writes(reason: Cause) -> bool:
     That is so if the instance goes back to earlier data, or if its data is given up and the other
     instances are not known to have copies.
     """
-    if reason.subject == SHARED:
+    if reason.subject == PEERS_HAVE_COPY:
         return False
     to_earlier_data = (CauseCode.FROM_BACKUP, CauseCode.VOLUME_RESTORED, CauseCode.ALL_RETURNED)
-    return reason.code in to_earlier_data or reason.code in LEFT_TO_PEERS
+    return reason.code in to_earlier_data or reason.code in CODES_RELYING_ON_PEERS
 
 
 def has_code(cause: Cause | None, code: CauseCode) -> bool:

@@ -8,7 +8,7 @@ Each set is a dictionary whose values are None, because a dictionary keeps the o
 """
 
 
-class Changes:
+class InstanceChanges:
     """The sets of changed instances of one service, one set for each follower."""
 
     def __init__(self) -> None:
@@ -19,15 +19,15 @@ class Changes:
         self._report_followers: list[dict[str, None]] = []
         """The sets among `_followers` that also get the instances with a changed report."""
 
-    def put(self, name: str) -> None:
+    def on_record_put(self, name: str) -> None:
         """Register that the instance has a new record, or its first one."""
         self._pod_names[name] = None
-        self.look_again(name)
+        self.mark_changed(name)
 
-    def drop(self, name: str) -> None:
+    def on_record_dropped(self, name: str) -> None:
         """Register that the record of the instance was deleted."""
         del self._pod_names[name]
-        self.look_again(name)
+        self.mark_changed(name)
 
     def forget_followers(self) -> None:
         """Stop adding names to the sets that were handed out so far."""
@@ -57,12 +57,12 @@ class Changes:
         self._followers.append(names)
         self._report_followers.append(names)
 
-    def reported(self, name: str) -> None:
+    def on_report_changed(self, name: str) -> None:
         """Register that a report has changed `Observed.evidence` for the instance."""
         for names in self._report_followers:
             names[name] = None
 
-    def look_again(self, name: str) -> None:
+    def mark_changed(self, name: str) -> None:
         """Add the instance to the set of each follower, so that all of them process it again."""
         for names in self._followers:
             names[name] = None

@@ -5,14 +5,20 @@ run under different definitions. Plans use the comparisons here to decide whethe
 restart, and whether a task must run again.
 
 Each task has a goal: a server must be running and ready, and a ONCE or FINISH task must have
-finished. `Task.reached` is the config id under which the task last reached its goal.
+finished. `Task.goal_reached_under` is the config id under which the task last reached its goal.
 """
 
 from collections.abc import Mapping
 
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.sizes import OrderedSize, as_all_are
-from holdfast.core.records.step_status import Aim, SameConfig, is_done, is_spared, planned_tasks
+from holdfast.core.records.sizes import SizeRequest, with_sizes_of_all_instances
+from holdfast.core.records.step_status import (
+    ConfigComparison,
+    StepAim,
+    is_done,
+    is_done_without_launch,
+    planned_tasks,
+)
 from holdfast.service.changes import pod_changed, running_part
 from holdfast.service.encode import pod_config_id
 from holdfast.service.model import PodSpec, ServiceSpec
@@ -24,14 +30,14 @@ class Configs(dict[str, ServiceSpec]):
 
     def __init__(self, configs: Mapping[str, ServiceSpec]) -> None:
         super().__init__(configs)
-        self._requested_sizes: Mapping[str, OrderedSize] = {}
+        self._requested_sizes: Mapping[str, SizeRequest] = {}
         """The sizes that were requested for volumes beyond svc.yml, by `size_key`."""
         self._comparisons: dict[tuple[str, str, str, str | None], bool] = {}
         """Cached results, by pod type, wanted config id, other config id and task name."""
         self._identities: dict[tuple[str, str], str] = {}
         """Cached results of `pod_identity`, by config id and pod type."""
 
-    def compare_with(self, sizes: Mapping[str, OrderedSize]) -> None:
+    def set_requested_sizes(self, sizes: Mapping[str, SizeRequest]) -> None:
         """From now on, count a volume as at least as large as was requested for its pod type.
 
         So no instance restarts when svc.yml only catches up with the size that the volumes have.
@@ -47,7 +53,7 @@ class Configs(dict[str, ServiceSpec]):
             self._identities[key] = pod_config_id(running_part(spec))
         return self._identities[key]
 
-    def asks_the_same(self, pod_type: str, config_id: str) -> SameConfig:
+    def comparison_with(self, pod_type: str, config_id: str) -> ConfigComparison:
         """Return a function that compares another definition with `config_id`, for one pod type.
 
         Without a task name, the function returns whether an instance that runs under the other
@@ -77,7 +83,7 @@ class Configs(dict[str, ServiceSpec]):
     def _resized_pod_spec(self, config_id: str, pod_type: str) -> PodSpec | None:
         """Return `_pod_spec` with the volume sizes that were requested for all instances."""
         spec = self._pod_spec(config_id, pod_type)
-        return None if spec is None else as_all_are(spec, self._requested_sizes)
+        return None if spec is None else with_sizes_of_all_instances(spec, self._requested_sizes)
 
     def is_deployed(self, pod: Pod, config_id: str) -> bool:
         """Return whether the instance is deployed under that definition.
@@ -85,10 +91,10 @@ class Configs(dict[str, ServiceSpec]):
         The deploy plan must have tasks for the instance, and all of them must have reached their
         goals.
         """
-        is_done_by_task = self.reached(pod, config_id)
+        is_done_by_task = self.deploy_progress(pod, config_id)
         return bool(is_done_by_task) and all(is_done_by_task.values())
 
-    def reached(self, pod: Pod, config_id: str) -> dict[str, bool]:
+    def deploy_progress(self, pod: Pod, config_id: str) -> dict[str, bool]:
         """Return by task name whether the task has reached its goal under that definition.
 
         The result has the tasks that the deploy plan launches in the instance. It is empty if the
@@ -97,26 +103,26 @@ class Configs(dict[str, ServiceSpec]):
         spec = self._pod_spec(config_id, pod.type)
         if spec is None:
             return {}
-        aim = Aim(self.asks_the_same(pod.type, config_id))
+        aim = StepAim(self.comparison_with(pod.type, config_id))
         is_done_by_task = {}
         for name in planned_tasks(self[config_id], pod.type, pod.index):
             task_spec = spec.task(name)
             has_reached_goal = is_done(task_spec, pod.task(name), aim)
-            is_done_by_task[name] = has_reached_goal or is_spared(task_spec, pod, aim)
+            is_done_by_task[name] = has_reached_goal or is_done_without_launch(task_spec, pod, aim)
         return is_done_by_task
 
-    def finished(self, pod: Pod) -> dict[str, str]:
+    def finished_tasks(self, pod: Pod) -> dict[str, str]:
         """Return by task name the config id under which each ONCE or FINISH task last finished.
 
         The work of these tasks is on the instance's volumes. Such a task may be about to run again.
         """
         config_by_task = {}
         for task in pod.tasks:
-            if task.reached is None:
+            if task.goal_reached_under is None:
                 continue
-            spec = self._pod_spec(task.reached, pod.type)
+            spec = self._pod_spec(task.goal_reached_under, pod.type)
             if spec is not None and spec.ends(task.name):  # the task ends by itself
-                config_by_task[task.name] = task.reached
+                config_by_task[task.name] = task.goal_reached_under
         return config_by_task
 
     def deployed_tasks(self, pod: Pod) -> tuple[str, ...]:
@@ -124,9 +130,9 @@ class Configs(dict[str, ServiceSpec]):
 
         The result is empty if the instance was never deployed.
         """
-        if not pod.deployed or self._pod_spec(pod.deployed, pod.type) is None:
+        if not pod.deployed_config_id or self._pod_spec(pod.deployed_config_id, pod.type) is None:
             return ()
-        return planned_tasks(self[pod.deployed], pod.type, pod.index)
+        return planned_tasks(self[pod.deployed_config_id], pod.type, pod.index)
 
 
 def _are_equivalent(wanted: PodSpec | None, other: PodSpec | None, task_name: str | None) -> bool:

@@ -31,5 +31,5 @@ class DrillSite:
     headline of the problem."""
 
 
-NO_SITE = DrillSite()
+DEFAULT_DRILL_SITE = DrillSite()
 """The facts that the core assumes until the process has sent its own."""

@@ -17,7 +17,7 @@ from holdfast.codec import Codec
 from holdfast.core.records.failures import LastFailure
 from holdfast.service.model import DrillSpec
 
-DRILLS = "drills/"
+DRILLS_FOLDER = "drills/"
 """The folder of the `DrillRun` records in ZooKeeper."""
 
 KEPT_RUNS = 30
@@ -27,7 +27,7 @@ BY_SCHEDULE = "schedule"
 """The value of `DrillRun.by` for a run that the schedule has started."""
 
 
-class Phase(StrEnum):
+class DrillPhase(StrEnum):
     """The phases of a drill, in order. A failed or stopped drill still passes the later phases."""
 
     STARTING = "starting"
@@ -43,7 +43,7 @@ class Phase(StrEnum):
     ENDED = "ended"
 
 
-class Result(StrEnum):
+class DrillResult(StrEnum):
     """The verdict of a drill that has ended."""
 
     PASSED = "passed"
@@ -53,7 +53,7 @@ class Result(StrEnum):
     """An operator or another change has cut the drill short, and no check has failed."""
 
 
-class Check(StrEnum):
+class DrillCheck(StrEnum):
     """The checks of a drill. Each member says what must be true for the check to pass."""
 
     PLACEMENT = "placement"
@@ -79,10 +79,10 @@ class Check(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Finding:
+class DrillFinding:
     """The outcome of a check. A check that does not apply, or was not reached, has no finding."""
 
-    check: Check
+    check: DrillCheck
     passed: bool
     text: str
     """The outcome as a message for operators."""
@@ -90,7 +90,7 @@ class Finding:
     """When the check was decided."""
 
 
-class Happening(StrEnum):
+class TimelineEntryKind(StrEnum):
     """The kinds of entries in a drill's timeline."""
 
     BEGAN = "began"
@@ -118,17 +118,17 @@ class Happening(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Moment:
+class TimelineEntry:
     """One entry in a drill's timeline."""
 
     at: float
-    kind: Happening
+    kind: TimelineEntryKind
     text: str
     """The event as a message for operators."""
 
 
 @dataclass(frozen=True, slots=True)
-class Writes:
+class WriteRange:
     """A range of consecutive numbers that the probe wrote, and that the service acknowledged."""
 
     first: int
@@ -146,7 +146,7 @@ class Writes:
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
+class DrillExecutor:
     """The executor of an instance that a drill hits, or in which the probe runs."""
 
     instance: str
@@ -160,14 +160,14 @@ class Place:
 
 
 @dataclass(frozen=True, slots=True)
-class Writer:
+class ProbeWriter:
     """One job of the probe that writes numbers."""
 
     job: int
     """The number of the job within the run."""
-    place: Place
+    place: DrillExecutor
     """The executor that runs the job."""
-    acknowledged: tuple[Writes, ...] = ()
+    acknowledged: tuple[WriteRange, ...] = ()
     """The writes that the service has acknowledged."""
     sent: int = 0
     """How many numbers the job has sent, acknowledged or not."""
@@ -180,7 +180,7 @@ class Writer:
 
 
 @dataclass(frozen=True, slots=True)
-class Before:
+class FailuresBeforeDrill:
     """A task's failures before the drill hit it.
 
     The drill restores these values afterwards, so that its own fault does not count as a crash.
@@ -193,9 +193,9 @@ class Before:
     task_id: str
     """The id of the launch that the drill hit."""
     failures: int
-    """The previous value of `Task.failures`."""
+    """The previous value of `Task.failure_count`."""
     failed: LastFailure | None
-    """The previous value of `Task.failed`."""
+    """The previous value of `Task.last_failure`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -215,7 +215,7 @@ class DrillRun:
     """The id of the service's definition when the run began."""
     number: int = 0
     """The position of this run among all drill runs of the service."""
-    targets: tuple[Place, ...] = ()
+    targets: tuple[DrillExecutor, ...] = ()
     """The instances that the fault hits."""
     hosts: tuple[str, ...] = ()
     """The hostnames that the fault hits, if it hits entire hosts."""
@@ -225,7 +225,7 @@ class DrillRun:
     """Whether no other instance can serve in place of the targets."""
     expects_failure: bool = True
     """False for a fault of which operators need not be notified."""
-    phase: Phase = Phase.STARTING
+    phase: DrillPhase = DrillPhase.STARTING
     phase_at: float = 0.0
     """When the present phase began."""
     ordered_at: float | None = None
@@ -250,19 +250,19 @@ class DrillRun:
     """Whether an operator has stopped the run."""
     jobs: int = 0
     """How many jobs the probe has started."""
-    writers: tuple[Writer, ...] = ()
+    writers: tuple[ProbeWriter, ...] = ()
     """The probe's jobs that write."""
     observed: float | None = None
     """The time until which the probe's writes are known."""
-    before: tuple[Before, ...] = ()
+    before: tuple[FailuresBeforeDrill, ...] = ()
     """The failures that the targets' tasks had before the fault."""
-    lost: tuple[Writes, ...] | None = None
+    lost: tuple[WriteRange, ...] | None = None
     """The first ranges of acknowledged writes that were lost; None until the probe has read."""
     lost_count: int = 0
     """The number of all lost writes, also of those that `lost` does not list."""
-    findings: tuple[Finding, ...] = ()
+    findings: tuple[DrillFinding, ...] = ()
     """The outcomes of the checks so far."""
-    timeline: tuple[Moment, ...] = ()
+    timeline: tuple[TimelineEntry, ...] = ()
     """The events of the run, for operators."""
     seen: bool = False
     """Whether an operator has dismissed the failure of this run."""
@@ -274,7 +274,7 @@ class DrillRun:
 
     @property
     def is_running(self) -> bool:
-        return self.phase is not Phase.ENDED
+        return self.phase is not DrillPhase.ENDED
 
     @property
     def instances(self) -> tuple[str, ...]:
@@ -282,39 +282,39 @@ class DrillRun:
         return tuple(target.instance for target in self.targets)
 
     @property
-    def failures(self) -> tuple[Finding, ...]:
+    def failures(self) -> tuple[DrillFinding, ...]:
         """The findings of the checks that have failed."""
         return tuple(finding for finding in self.findings if not finding.passed)
 
     @property
-    def is_not_undone(self) -> bool:
+    def fault_may_persist(self) -> bool:
         """Whether the fault may still be in effect, although its time is over."""
-        return self.undone_at is None and self._has_failed(Check.UNDONE)
+        return self.undone_at is None and self._has_failed(DrillCheck.UNDONE)
 
     @property
     def awaits_undo_by_hand(self) -> bool:
         """Whether the fault may still be in effect, and no operator has dismissed that failure."""
-        return self.is_not_undone and not self.seen
+        return self.fault_may_persist and not self.seen
 
     @property
     def lacks_writes(self) -> bool:
         """Whether acknowledged writes are lost, or could not be read back."""
-        return bool(self.lost) or self._has_failed(Check.DATA)
+        return bool(self.lost) or self._has_failed(DrillCheck.DATA)
 
     @property
-    def result(self) -> Result | None:
+    def result(self) -> DrillResult | None:
         """The verdict; None while the drill runs."""
         if self.is_running:
             return None
         if self.failures:
-            return Result.FAILED
-        return Result.STOPPED if self.stopped else Result.PASSED
+            return DrillResult.FAILED
+        return DrillResult.STOPPED if self.stopped else DrillResult.PASSED
 
-    def _has_failed(self, check: Check) -> bool:
+    def _has_failed(self, check: DrillCheck) -> bool:
         return any(finding.check is check for finding in self.failures)
 
 
-DRILL_RUN = Codec(DrillRun)
+DRILL_RUN_CODEC = Codec(DrillRun)
 """Converts a `DrillRun` to JSON and back."""
 
 
@@ -329,9 +329,9 @@ def open_failures(runs: Sequence[DrillRun]) -> list[DrillRun]:
     for run in runs:
         open_failure = failure_by_drill.get(run.name)
         data_loss_is_open = open_failure is not None and open_failure.lacks_writes
-        if run.result is Result.FAILED and not run.seen:
+        if run.result is DrillResult.FAILED and not run.seen:
             if run.lacks_writes or not data_loss_is_open:
                 failure_by_drill[run.name] = run
-        elif run.result is Result.PASSED and not data_loss_is_open:
+        elif run.result is DrillResult.PASSED and not data_loss_is_open:
             failure_by_drill.pop(run.name, None)
     return list(failure_by_drill.values())

@@ -21,42 +21,42 @@ from urllib.parse import quote
 from holdfast.codec import Codec
 from holdfast.core.records import adoption, encryption
 from holdfast.core.records.causes import (
+    MOVE_CODES,
     NO_MESSAGE,
-    OF_MOVES,
     Cause,
     CauseCode,
     cause_from_json,
     cause_to_json,
 )
-from holdfast.core.records.encryption import ENCRYPTION
-from holdfast.core.records.failures import FAILURE
-from holdfast.core.records.packed_executor import packed, unpacked
+from holdfast.core.records.encryption import ENCRYPTION_CODEC
+from holdfast.core.records.failures import FAILURE_CODEC
+from holdfast.core.records.packed_executor import pack_executor, unpack_executor
 from holdfast.core.records.pods import (
-    Adopting,
+    AdoptionStage,
     DestroyIntent,
-    Origin,
+    InstanceAdoption,
+    MoveOrigin,
     Pod,
     Predecessor,
     Retired,
-    Stage,
 )
-from holdfast.core.records.replicated import FEATURE
-from holdfast.core.records.reservations import Port, Reservation, Seen, Volume
+from holdfast.core.records.replicated import REPLICATED_FEATURE
+from holdfast.core.records.reservations import ExistingResources, Port, Reservation, Volume
 from holdfast.core.records.stamps import NO_STAMP, stamp_from_json, stamp_to_json
-from holdfast.core.records.task_records import Certified, Mount, Task
+from holdfast.core.records.task_records import MountState, Task, TaskCertificates
 from holdfast.mesos.messages import TaskState
 from holdfast.releases import REQUIRES
 from holdfast.service.model import ANY_ROLE
 
 Json = Mapping[str, Any]
 
-INTENT = Codec(DestroyIntent)
+INTENT_CODEC = Codec(DestroyIntent)
 """Converts a `DestroyIntent` to JSON and back."""
 
 # Few instances have these parts, so the generic codec is fast enough for them.
-_AMOUNTS_CODEC = Codec(Seen)
+_AMOUNTS_CODEC = Codec(ExistingResources)
 _PREDECESSOR_CODEC = Codec(Predecessor)
-_ORIGIN_CODEC = Codec(Origin)
+_ORIGIN_CODEC = Codec(MoveOrigin)
 
 MOVES_FEATURE = "moves"
 """The feature of records that mention a move of an instance to another agent."""
@@ -87,12 +87,12 @@ def _optional_cause_from_json(data: Json | None) -> Cause | None:
     return None if data is None else cause_from_json(data)
 
 
-def _certified_to_json(certified: Certified) -> dict[str, Any]:
+def _certified_to_json(certified: TaskCertificates) -> dict[str, Any]:
     return {"ends": certified.ends, "signer": certified.signer}
 
 
-def _certified_from_json(data: Json) -> Certified:
-    return Certified(data["ends"], data["signer"])
+def _certified_from_json(data: Json) -> TaskCertificates:
+    return TaskCertificates(data["ends"], data["signer"])
 
 
 def _task_to_json(task: Task) -> dict[str, Any]:
@@ -104,30 +104,30 @@ def _task_to_json(task: Task) -> dict[str, Any]:
         "ready": task.ready,
         "message": None if task.message == NO_MESSAGE else cause_to_json(task.message),
         "since": task.since,
-        "launched": task.launched,
-        "reached": task.reached,
-        "run": task.run,
-        "stopping": cause_to_json(task.stopping) if task.stopping else None,
-        "failures": task.failures,
-        "not_before": task.not_before,
+        "launched": task.launched_at,
+        "reached": task.goal_reached_under,
+        "run": task.plan_run,
+        "stopping": cause_to_json(task.stop_cause) if task.stop_cause else None,
+        "failures": task.failure_count,
+        "not_before": task.backoff_ends_at,
     }
     if task.ip:
         data["ip"] = task.ip
     data["paused"] = task.paused
-    if task.certified:
-        data["certified"] = _certified_to_json(task.certified)
-    if task.proving is not None:
-        data["proving"] = task.proving
+    if task.certificates:
+        data["certified"] = _certified_to_json(task.certificates)
+    if task.min_ready_since is not None:
+        data["proving"] = task.min_ready_since
     if task.last_status:
         data["last_status"] = task.last_status
-    if task.failed:
-        data["failed"] = FAILURE.to_json(task.failed)
+    if task.last_failure:
+        data["failed"] = FAILURE_CODEC.to_json(task.last_failure)
     if task.fenced:
         data["fenced"] = list(task.fenced)
     if task.confirmed_stopped:
         data["confirmed_stopped"] = True
-    if task.mount:
-        data["mount"] = task.mount.value
+    if task.mount_state:
+        data["mount"] = task.mount_state.value
     return data
 
 
@@ -141,21 +141,21 @@ def _task_from_json(data: Json) -> Task:
         ready=data["ready"],
         message=_optional_cause_from_json(data["message"]) or NO_MESSAGE,
         since=data["since"],
-        launched=data["launched"],
-        reached=data["reached"] and intern(data["reached"]),
-        run=data["run"],
-        stopping=_optional_cause_from_json(data["stopping"]),
-        failures=data["failures"],
-        not_before=data["not_before"],
+        launched_at=data["launched"],
+        goal_reached_under=data["reached"] and intern(data["reached"]),
+        plan_run=data["run"],
+        stop_cause=_optional_cause_from_json(data["stopping"]),
+        failure_count=data["failures"],
+        backoff_ends_at=data["not_before"],
         ip=data.get("ip"),
         paused=data.get("paused", False),
-        certified=_certified_from_json(data["certified"]) if data.get("certified") else None,
-        proving=data.get("proving"),
+        certificates=_certified_from_json(data["certified"]) if data.get("certified") else None,
+        min_ready_since=data.get("proving"),
         last_status=data.get("last_status", ""),
-        failed=FAILURE.from_json(data["failed"]) if data.get("failed") else None,
+        last_failure=FAILURE_CODEC.from_json(data["failed"]) if data.get("failed") else None,
         fenced=tuple(data.get("fenced", ())),
         confirmed_stopped=data.get("confirmed_stopped", False),
-        mount=Mount(data["mount"]) if data.get("mount") else None,
+        mount_state=MountState(data["mount"]) if data.get("mount") else None,
     )
 
 
@@ -185,7 +185,7 @@ def _volume_to_json(volume: Volume) -> dict[str, Any]:
     if volume.fault is not None:
         data["fault"] = list(volume.fault)
     if volume.encryption:
-        data["encryption"] = ENCRYPTION.to_json(volume.encryption)
+        data["encryption"] = ENCRYPTION_CODEC.to_json(volume.encryption)
     if volume.new_key:
         data["new_key"] = True
     if volume.stamp != NO_STAMP:
@@ -203,7 +203,7 @@ def _volume_from_json(data: Json) -> Volume:
         provider_id=data.get("provider_id"),
         vanished=data.get("vanished"),
         fault=(data["fault"][0], data["fault"][1]) if "fault" in data else None,
-        encryption=ENCRYPTION.from_json(data["encryption"]) if "encryption" in data else None,
+        encryption=ENCRYPTION_CODEC.from_json(data["encryption"]) if "encryption" in data else None,
         new_key=data.get("new_key", False),
         stamp=stamp_from_json(data["stamp"]) if "stamp" in data else NO_STAMP,
     )
@@ -265,7 +265,7 @@ def reservation_from_json(data: Json) -> Reservation:
 # -- instances ------------------------------------------------------------------------------------
 
 
-def _instance_adoption_to_json(state: Adopting) -> dict[str, Any]:
+def _instance_adoption_to_json(state: InstanceAdoption) -> dict[str, Any]:
     return {
         "name": state.name,
         "resources": list(state.resources),
@@ -278,12 +278,12 @@ def _instance_adoption_to_json(state: Adopting) -> dict[str, Any]:
     }
 
 
-def _instance_adoption_from_json(data: Json) -> Adopting:
-    return Adopting(
+def _instance_adoption_from_json(data: Json) -> InstanceAdoption:
+    return InstanceAdoption(
         name=data["name"],
         resources=tuple(data["resources"]),
         servers=data["servers"],
-        stage=Stage(data["stage"]),
+        stage=AdoptionStage(data["stage"]),
         since=data["since"],
         wanted=data["wanted"],
         tasks=tuple(map(_task_from_json, data["tasks"])),
@@ -298,18 +298,18 @@ def pod_to_json(pod: Pod) -> dict[str, Any]:
         "index": pod.index,
         "reservation": reservation_to_json(pod.reservation) if pod.reservation else None,
         "tasks": [_task_to_json(task) for task in pod.tasks],
-        "executor": None if pod.executor is None else unpacked(pod.executor),
-        "deployed": pod.deployed,
-        "hook": pod.hook,
-        "replaced": _PREDECESSOR_CODEC.to_json(pod.replaced) if pod.replaced else None,
-        "spared": dict(pod.spared),
-        "restart": cause_to_json(pod.restart) if pod.restart else None,
+        "executor": None if pod.executor is None else unpack_executor(pod.executor),
+        "deployed": pod.deployed_config_id,
+        "hook": pod.pending_hook,
+        "replaced": _PREDECESSOR_CODEC.to_json(pod.predecessor) if pod.predecessor else None,
+        "spared": dict(pod.tasks_counted_as_done),
+        "restart": cause_to_json(pod.pending_restart) if pod.pending_restart else None,
         "replace_at": pod.replace_at,
     }
-    if pod.moved:
-        data["moved"] = _ORIGIN_CODEC.to_json(pod.moved)
-    if pod.replicated:
-        data["replicated"] = list(pod.replicated)
+    if pod.address_before_move:
+        data["moved"] = _ORIGIN_CODEC.to_json(pod.address_before_move)
+    if pod.replicated_volume_ids:
+        data["replicated"] = list(pod.replicated_volume_ids)
     if pod.adoption:
         data["adoption"] = _instance_adoption_to_json(pod.adoption)
     if features := _required_features(pod):
@@ -324,15 +324,17 @@ def pod_from_json(data: Json) -> Pod:
         index=data["index"],
         reservation=reservation_from_json(data["reservation"]) if data["reservation"] else None,
         tasks=tuple(_task_from_json(task) for task in data["tasks"]),
-        executor=packed(data["executor"]),
-        deployed=data["deployed"],
-        hook=data["hook"],
-        replaced=_PREDECESSOR_CODEC.from_json(data["replaced"]) if data.get("replaced") else None,
-        spared=data["spared"],
-        restart=_optional_cause_from_json(data["restart"]),
+        executor=pack_executor(data["executor"]),
+        deployed_config_id=data["deployed"],
+        pending_hook=data["hook"],
+        predecessor=_PREDECESSOR_CODEC.from_json(data["replaced"])
+        if data.get("replaced")
+        else None,
+        tasks_counted_as_done=data["spared"],
+        pending_restart=_optional_cause_from_json(data["restart"]),
         replace_at=data["replace_at"],
-        moved=_ORIGIN_CODEC.from_json(data["moved"]) if "moved" in data else None,
-        replicated=tuple(data.get("replicated", ())),
+        address_before_move=_ORIGIN_CODEC.from_json(data["moved"]) if "moved" in data else None,
+        replicated_volume_ids=tuple(data.get("replicated", ())),
         adoption=_instance_adoption_from_json(data["adoption"]) if "adoption" in data else None,
     )
 
@@ -341,11 +343,11 @@ def retired_to_json(retired: Retired) -> dict[str, Any]:
     """Return the JSON of a retired reservation, which contains its instance's previous record."""
     data: dict[str, Any] = {
         "id": retired.id,
-        "former": pod_to_json(retired.former),
+        "former": pod_to_json(retired.former_record),
         "reason": cause_to_json(retired.reason),
         "at": retired.at,
     }
-    if features := _required_features(retired.former, retired.reason):
+    if features := _required_features(retired.former_record, retired.reason):
         data[REQUIRES] = features
     return data
 
@@ -354,7 +356,7 @@ def retired_from_json(data: Json) -> Retired:
     """Read the JSON that `retired_to_json` writes."""
     return Retired(
         id=data["id"],
-        former=pod_from_json(data["former"]),
+        former_record=pod_from_json(data["former"]),
         reason=cause_from_json(data["reason"]),
         at=data["at"],
     )
@@ -366,21 +368,23 @@ def _required_features(pod: Pod, retired_for: Cause = NO_MESSAGE) -> list[str]:
     `retired_for` is the reason for the retirement, if the record is part of a retired reservation.
     """
     features = []
-    if retired_for.code in OF_MOVES or _mentions_move(pod):
+    if retired_for.code in MOVE_CODES or _mentions_move(pod):
         features.append(MOVES_FEATURE)
-    if pod.replicated or any(task.message.code is CauseCode.FAILED_OVER for task in pod.tasks):
-        features.append(FEATURE)
+    if pod.replicated_volume_ids or any(
+        task.message.code is CauseCode.FAILED_OVER for task in pod.tasks
+    ):
+        features.append(REPLICATED_FEATURE)
     if pod.reservation is not None and pod.reservation.is_encrypted:
-        features.append(encryption.FEATURE)
+        features.append(encryption.ENCRYPTION_FEATURE)
     if pod.reservation is not None and pod.reservation.may_have_new_key:
         features.append(LABELS_FEATURE)
     if pod.adoption is not None:
-        features.append(adoption.FEATURE)
+        features.append(adoption.ADOPTION_FEATURE)
     return features
 
 
 def _mentions_move(pod: Pod) -> bool:
     """Return whether the record has a field or a cause code that only moves write."""
-    if pod.moved is not None:
+    if pod.address_before_move is not None:
         return True
-    return any(task.stopping.code in OF_MOVES for task in pod.tasks if task.stopping)
+    return any(task.stop_cause.code in MOVE_CODES for task in pod.tasks if task.stop_cause)

@@ -15,7 +15,7 @@ from typing import Annotated
 
 from holdfast.codec import OMIT_EMPTY, OMIT_NONE, Codec
 
-FEATURE = "encryption"
+ENCRYPTION_FEATURE = "encryption"
 """The feature that a release of Holdfast must know to read the record of an encrypted volume."""
 
 ENCRYPTION_LABEL = "encryption"
@@ -56,11 +56,11 @@ class Encryption:
         return SECRET_LABEL_PREFIX + self.secret if self.secret else SCHEDULER_KEY_LABEL_VALUE
 
 
-ENCRYPTION = Codec(Encryption)
+ENCRYPTION_CODEC = Codec(Encryption)
 """Converts an `Encryption` to JSON and back."""
 
 
-def encryption_in(labels: Mapping[str, str]) -> Encryption | None:
+def encryption_from_labels(labels: Mapping[str, str]) -> Encryption | None:
     """Return the encryption that the labels of a disk describe; None if the disk is not encrypted.
 
     The result is not `new`, because the volume may have been used.
@@ -117,7 +117,7 @@ class Keys:
     changed: Mapping[str, str] = field(default_factory=dict)
     """Why a secret must give no new key, by its path. It may still open an existing volume."""
 
-    def why_no_new(self, secret: str) -> str:
+    def why_no_new_key(self, secret: str) -> str:
         """Return why a new volume cannot get a key; "" if it can.
 
         `secret` is the path of a secret, or "" for a key that the scheduler makes.
@@ -133,7 +133,7 @@ class Keys:
             return self.unusable.get(encryption.secret, "")
         return self.why_lost(volume_id)
 
-    def sharing(self, volume_id: str) -> list[str]:
+    def volumes_sharing_key(self, volume_id: str) -> list[str]:
         """Return the sorted ids of the other volumes, of any service, that have or had this key."""
         origin = self.known[volume_id].origin or volume_id
         other_ids = []

@@ -9,9 +9,11 @@ from datetime import UTC, datetime
 from enum import StrEnum
 from typing import Annotated
 
+from pydantic import Field
+
 from holdfast.codec import OMIT_EMPTY, Codec
 
-FORGOTTEN_SECONDS = 24 * 3600.0
+FAILURE_SERIES_SECONDS = 24 * 3600.0
 """After this time without a failure, the next failure counts as the first of a new series."""
 
 
@@ -59,7 +61,7 @@ class LastFailure:
     """When the first failure of the series happened, in seconds since the epoch."""
     full_volumes: Annotated[tuple[str, ...], OMIT_EMPTY] = ()
     """With the kind DISK_FULL, the paths of the full volumes. Otherwise see `damaged_volumes`."""
-    trouble: Annotated[int, OMIT_EMPTY] = 0
+    backup_failure_code: Annotated[int, Field(alias="trouble"), OMIT_EMPTY] = 0
     """For the task of a backup: its exit code, which says why the backup failed. Otherwise 0."""
 
     @property
@@ -87,12 +89,12 @@ def next_failure(
 
 
 def _continues_series(previous: LastFailure, kind: FailureKind, now: float) -> bool:
-    if now - previous.at > FORGOTTEN_SECONDS:
+    if now - previous.at > FAILURE_SERIES_SECONDS:
         return False
     previous_was_agent_loss = previous.kind is FailureKind.AGENT_LOST
     is_agent_loss = kind is FailureKind.AGENT_LOST
     return previous_was_agent_loss == is_agent_loss
 
 
-FAILURE = Codec(LastFailure)
+FAILURE_CODEC = Codec(LastFailure)
 """Converts a `LastFailure` to JSON and back."""

@@ -30,7 +30,7 @@ class FrameworkIds:
         """All ids that the framework has or had."""
         return frozenset(self._oldest_first())
 
-    def renewed(self, framework_id: str) -> "FrameworkIds":
+    def with_current(self, framework_id: str) -> "FrameworkIds":
         """Return the record with `framework_id` as the present id, and all others as previous."""
         if self.current == framework_id:
             return self
@@ -41,8 +41,8 @@ class FrameworkIds:
         return (*self.former, self.current) if self.current else self.former
 
 
-NONE_YET = FrameworkIds()
+NO_FRAMEWORK_IDS = FrameworkIds()
 """The record of a framework that has never subscribed."""
 
-FRAMEWORK_IDS = Codec(FrameworkIds)
+FRAMEWORK_IDS_CODEC = Codec(FrameworkIds)
 """Converts a `FrameworkIds` to JSON and back."""

@@ -23,8 +23,9 @@ REPLACES_LABEL = "holdfast_replaces"
 """The key of a second label on such a disk. Its value has the id of one previous volume of each
 instance that has left its data for the restore, separated by commas."""
 
-MARKED = BackupSource("", "")
-"""The `Pod.source` of an instance whose volume is marked as half restored, but names no backup."""
+UNKNOWN_BACKUP = BackupSource("", "")
+"""The `Pod.restore_source` of an instance whose volume is marked as half restored, but names no
+backup."""
 
 _NAME = re.compile(r"\w[\w.-]*")
 """A valid name of a section of backups, id of a backup, or name of an instance."""
@@ -38,7 +39,9 @@ def is_half_restored(pod: Pod) -> bool:
     if pod.restore_task is None:
         return False
     task = pod.task(pod.restore_task)
-    return task is None or task.reached is None  # `reached` is set when the task finishes
+    return (
+        task is None or task.goal_reached_under is None
+    )  # `reached` is set when the task finishes
 
 
 def source_to_text(source: BackupSource, service: str, instance: str) -> str:
@@ -85,7 +88,7 @@ def source_from_text(text: str, service: str, instance: str) -> BackupSource | N
     )
 
 
-def made_for(pod: Pod) -> str:
+def restore_label_of(pod: Pod) -> str:
     """Return the value of RESTORE_LABEL on the disks of the instance's last executor.
 
     Return "" if no disk has the label.

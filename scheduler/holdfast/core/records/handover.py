@@ -13,7 +13,7 @@ records, the new leader knows as much as the previous one. `unrecorded.py` lists
 from holdfast.state.seal import Handover
 
 
-def why_in_doubt(handover: Handover | None) -> str | None:
+def why_records_unproven(handover: Handover | None) -> str | None:
     """Return why the records could be older than the cluster; None if they are proven current.
 
     `handover` has the facts that the new leader has read from ZooKeeper.

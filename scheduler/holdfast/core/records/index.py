@@ -27,7 +27,7 @@ from holdfast.core.records.reservations import Reservation
 from holdfast.service.instance_names import type_of
 
 
-class Place(Protocol):
+class AgentLocation(Protocol):
     """The facts about an agent that placement constraints read. Offers and reservations fit."""
 
     @property
@@ -40,7 +40,7 @@ class Place(Protocol):
     def attributes(self) -> Mapping[str, tuple[str, ...]]: ...
 
 
-def values_at(location: Place, field: str) -> tuple[str, ...]:
+def placement_values(location: AgentLocation, field: str) -> tuple[str, ...]:
     """Return the values that the field of a placement constraint has on an agent.
 
     `field` is `hostname`, `@zone`, `@region` or the name of an attribute. An agent may have no
@@ -57,53 +57,53 @@ def values_at(location: Place, field: str) -> tuple[str, ...]:
             return location.attributes.get(field, ())
 
 
-class Peers:
+class PeerLocations:
     """The locations of the instances of one pod type, counted for placement constraints.
 
     For example, `count_by_value("@zone")` returns how many instances each zone has. A field is
     first counted when a caller asks for it. After that, each change updates the counts.
     """
 
-    def __init__(self, locations: Mapping[str, Place] | None = None) -> None:
+    def __init__(self, locations: Mapping[str, AgentLocation] | None = None) -> None:
         self._locations = dict(locations or {})
         """The locations by owner: an instance, a retired reservation or the target of a move."""
         self._counts: dict[str, Counter[str]] = {}
         """For each field that was asked for, the number of locations with each value."""
 
-    def add(self, owner: str, location: Place) -> None:
+    def add(self, owner: str, location: AgentLocation) -> None:
         self._locations[owner] = location
         for field, counts in self._counts.items():
-            for value in values_at(location, field):
+            for value in placement_values(location, field):
                 counts[value] = counts.get(value, 0) + 1
 
     def remove(self, owner: str) -> None:
         location = self._locations.pop(owner)
         for field, counts in self._counts.items():
-            for value in values_at(location, field):
+            for value in placement_values(location, field):
                 counts[value] -= 1
                 if not counts[value]:
                     del counts[value]
 
-    def counts(self, field: str) -> Counter[str]:
+    def count_by_value(self, field: str) -> Counter[str]:
         """Return how many locations have each value of the field. Unused values are left out."""
         if field not in self._counts:
             self._counts[field] = Counter(
                 value
                 for location in self._locations.values()
-                for value in values_at(location, field)
+                for value in placement_values(location, field)
             )
         return self._counts[field]
 
-    def without(self, *owners: str) -> "Peers":
+    def without(self, *owners: str) -> "PeerLocations":
         """Return the locations of all other owners. That is `self` if none of `owners` has one."""
         if self._locations.keys().isdisjoint(owners):
             return self
-        return Peers(
+        return PeerLocations(
             {owner: location for owner, location in self._locations.items() if owner not in owners}
         )
 
 
-class Index:
+class LedgerIndex:
     """The lookup tables of one service.
 
     When an instance leaves its reservation, its tasks and resources pass to the retired
@@ -112,21 +112,21 @@ class Index:
 
     def __init__(self) -> None:
         # Instances.
-        self.snapshot: Map[str, Pod] = Map()
+        self.pods_snapshot: Map[str, Pod] = Map()
         """All instances by name. Each change makes a new map, so a reader may keep the old one."""
-        self.restoring: dict[str, BackupSource] = {}
+        self.restore_sources: dict[str, BackupSource] = {}
         """The backup that each instance is being restored from, by instance name."""
-        self.owners: dict[str, str] = {}
+        self.task_owners: dict[str, str] = {}
         """By task id, the name of the task's instance or the id of its retired reservation."""
-        self.holders: dict[str, str] = {}
+        self.instance_by_resource: dict[str, str] = {}
         """By resource id, the name of the instance that holds the reservation or the disk."""
-        self.volumes: dict[str, str] = {}
+        self.instance_by_volume: dict[str, str] = {}
         """By persistence id, the name of the instance that uses the local volume."""
-        self.reached: dict[str, None] = {}
+        self.instances_with_goal_reached: dict[str, None] = {}
         """The instances in which a task has reached its goal: it became available, or finished."""
-        self.uncertain: dict[str, None] = {}
+        self.instances_with_uncertain_tasks: dict[str, None] = {}
         """The instances with a task that may run on an agent which the master cannot reach."""
-        self.counts: Counter[str] = Counter()
+        self.instance_count_by_agent: Counter[str] = Counter()
         """By agent id, the number of instances that hold a reservation on the agent."""
         self._instances_by_agent: dict[str, dict[str, None]] = {}
         """By agent id, the names of these instances."""
@@ -134,11 +134,11 @@ class Index:
         """The instances with a live task that is being killed."""
 
         # Retired reservations.
-        self.left: dict[str, str] = {}
+        self.retired_by_resource: dict[str, str] = {}
         """By resource id, the id of the retired reservation that has the resource."""
-        self.left_roles: Counter[str | None] = Counter()
+        self.retired_count_by_role: Counter[str | None] = Counter()
         """By pre-reserved role, the number of retired reservations."""
-        self.superseded: dict[str, dict[str, None]] = defaultdict(dict)
+        self.superseded_retired: dict[str, dict[str, None]] = defaultdict(dict)
         """By pod type, the retired reservations that still have a live task, and that were left
         when all instances of the type returned to their previous volumes together."""
         self._retired_by_agent: dict[str, dict[str, None]] = {}
@@ -149,15 +149,15 @@ class Index:
         """The ids of the retired reservations that have a live task, with sequence numbers."""
 
         # Moves.
-        self.targets: dict[str, str] = {}
+        self.move_by_target_resource: dict[str, str] = {}
         """By resource id, the name of the instance whose move has reserved the resource."""
-        self.asked_for: Counter[str] = Counter()
+        self.move_count_by_named_host: Counter[str] = Counter()
         """By hostname, the number of moves for which an operator has named that host."""
-        self.transfers: dict[str, str] = {}
+        self.move_by_transfer_task: dict[str, str] = {}
         """By the id of a transfer task, the name of the instance whose volumes the task copies."""
 
         # All kinds.
-        self._peers: dict[str, Peers] = defaultdict(Peers)
+        self._peers: dict[str, PeerLocations] = defaultdict(PeerLocations)
         """By pod type, the locations of its instances, of the targets of its moves, and of its
         retired reservations that have a live task."""
         self._sequence_numbers: dict[str, int] = {}
@@ -169,23 +169,23 @@ class Index:
     def add_pod(self, pod: Pod, previous: Pod | None = None) -> None:
         """Index an instance's record. `previous` is the record that it replaces, if any."""
         name = pod.name
-        self.snapshot = self.snapshot.set(name, pod)
-        if pod.source is not None:
-            self.restoring[name] = pod.source
+        self.pods_snapshot = self.pods_snapshot.set(name, pod)
+        if pod.restore_source is not None:
+            self.restore_sources[name] = pod.restore_source
         else:
-            self.restoring.pop(name, None)
+            self.restore_sources.pop(name, None)
 
         if previous is None:
             self._sequence_numbers[name] = next(self._next_sequence_number)
         else:
             self._remove_tasks(name, previous)
         for task in pod.tasks:
-            self.owners[task.id] = name
-            if task.reached:
-                self.reached[name] = None
+            self.task_owners[task.id] = name
+            if task.goal_reached_under:
+                self.instances_with_goal_reached[name] = None
             if task.uncertain:
-                self.uncertain[name] = None
-            if task.stopping and task.live:
+                self.instances_with_uncertain_tasks[name] = None
+            if task.stop_cause and task.live:
                 self._stopping.add(name)
 
         old_reservation = previous.reservation if previous is not None else None
@@ -201,48 +201,52 @@ class Index:
         if pod.reservation is not None:
             self._remove_reservation(pod.name, pod.reservation)
         del self._sequence_numbers[pod.name]
-        self.snapshot = self.snapshot.delete(pod.name)
-        self.restoring.pop(pod.name, None)
+        self.pods_snapshot = self.pods_snapshot.delete(pod.name)
+        self.restore_sources.pop(pod.name, None)
 
     def _remove_tasks(self, name: str, pod: Pod) -> None:
-        _remove_if_owned(self.owners, [task.id for task in pod.tasks], name)
+        _remove_if_owned(self.task_owners, [task.id for task in pod.tasks], name)
         self._stopping.discard(name)
-        self.reached.pop(name, None)
-        self.uncertain.pop(name, None)
+        self.instances_with_goal_reached.pop(name, None)
+        self.instances_with_uncertain_tasks.pop(name, None)
 
     def _add_reservation(self, name: str, reservation: Reservation) -> None:
-        self.holders[reservation.resource_id] = name
+        self.instance_by_resource[reservation.resource_id] = name
         for volume in reservation.volumes:
-            self.holders[volume.resource_id] = name
-            self.volumes[volume.id] = name
-        self.counts[reservation.agent_id] += 1
+            self.instance_by_resource[volume.resource_id] = name
+            self.instance_by_volume[volume.id] = name
+        self.instance_count_by_agent[reservation.agent_id] += 1
         self._instances_by_agent.setdefault(reservation.agent_id, {})[name] = None
         self._peers[type_of(name)].add(name, reservation)
 
     def _remove_reservation(self, name: str, reservation: Reservation) -> None:
-        _remove_if_owned(self.holders, reservation.resource_ids, name)
-        _remove_if_owned(self.volumes, (volume.id for volume in reservation.volumes), name)
+        _remove_if_owned(self.instance_by_resource, reservation.resource_ids, name)
+        _remove_if_owned(
+            self.instance_by_volume, (volume.id for volume in reservation.volumes), name
+        )
         self._peers[type_of(name)].remove(name)
         _remove_from_group(self._instances_by_agent, reservation.agent_id, name)
-        self.counts[reservation.agent_id] -= 1
-        if not self.counts[reservation.agent_id]:
-            del self.counts[reservation.agent_id]
+        self.instance_count_by_agent[reservation.agent_id] -= 1
+        if not self.instance_count_by_agent[reservation.agent_id]:
+            del self.instance_count_by_agent[reservation.agent_id]
 
     def add_retired(self, retired: Retired) -> None:
         """Index a retired reservation. An older record with its id must have been removed."""
         reservation = retired.reservation
         number = self._sequence_numbers.setdefault(retired.id, next(self._next_sequence_number))
         self._retired_by_instance.setdefault(retired.pod, {})[retired.id] = number
-        self.owners.update((task.id, retired.id) for task in retired.tasks)
-        self.left.update((resource_id, retired.id) for resource_id in reservation.resource_ids)
-        self.left_roles[reservation.pre_reserved_role] += 1
+        self.task_owners.update((task.id, retired.id) for task in retired.tasks)
+        self.retired_by_resource.update(
+            (resource_id, retired.id) for resource_id in reservation.resource_ids
+        )
+        self.retired_count_by_role[reservation.pre_reserved_role] += 1
         self._retired_by_agent.setdefault(reservation.agent_id, {})[retired.id] = None
         if any(task.live for task in retired.tasks):
-            pod_type = retired.former.type
+            pod_type = retired.former_record.type
             self._live_retired[retired.id] = number
             self._peers[pod_type].add(retired.id, reservation)
             if retired.reason.code is CauseCode.ALL_RETURNED:
-                self.superseded[pod_type][retired.id] = None
+                self.superseded_retired[pod_type][retired.id] = None
 
     def remove_retired(self, retired: Retired, permanently: bool = False) -> None:
         """Remove a retired reservation from the tables.
@@ -250,13 +254,15 @@ class Index:
         Unless it is removed `permanently`, it keeps its sequence number for its next record.
         """
         reservation = retired.reservation
-        _remove_if_owned(self.owners, (task.id for task in retired.tasks), retired.id)
-        _remove_if_owned(self.left, reservation.resource_ids, retired.id)
+        _remove_if_owned(self.task_owners, (task.id for task in retired.tasks), retired.id)
+        _remove_if_owned(self.retired_by_resource, reservation.resource_ids, retired.id)
         if retired.id in self._live_retired:
             del self._live_retired[retired.id]
-            self._peers[retired.former.type].remove(retired.id)
-            self.superseded[retired.former.type].pop(retired.id, None)
-        self.left_roles -= Counter([reservation.pre_reserved_role])  # this drops a count of 0
+            self._peers[retired.former_record.type].remove(retired.id)
+            self.superseded_retired[retired.former_record.type].pop(retired.id, None)
+        self.retired_count_by_role -= Counter(
+            [reservation.pre_reserved_role]
+        )  # this drops a count of 0
         _remove_from_group(self._retired_by_agent, reservation.agent_id, retired.id)
         _remove_from_group(self._retired_by_instance, retired.pod, retired.id)
         if permanently:
@@ -264,19 +270,21 @@ class Index:
 
     def add_move(self, move: Move) -> None:
         """Index a move. An older record of the instance's move must have been removed."""
-        self.asked_for[move.to] += 1
-        self.transfers.update((task.id, move.pod) for task in move.tasks)
+        self.move_count_by_named_host[move.to] += 1
+        self.move_by_transfer_task.update((task.id, move.pod) for task in move.tasks)
         if move.target is not None:
-            self.targets.update((resource_id, move.pod) for resource_id in move.target.resource_ids)
-            if move.copies:  # the move still wants its target
+            self.move_by_target_resource.update(
+                (resource_id, move.pod) for resource_id in move.target.resource_ids
+            )
+            if move.wants_target:  # the move still wants its target
                 self._peers[type_of(move.pod)].add(_move_target_owner(move.pod), move.target)
 
     def remove_move(self, move: Move) -> None:
-        self.asked_for -= Counter([move.to])  # this drops a count of 0
-        _remove_if_owned(self.transfers, (task.id for task in move.tasks), move.pod)
+        self.move_count_by_named_host -= Counter([move.to])  # this drops a count of 0
+        _remove_if_owned(self.move_by_transfer_task, (task.id for task in move.tasks), move.pod)
         if move.target is not None:
-            _remove_if_owned(self.targets, move.target.resource_ids, move.pod)
-            if move.copies:
+            _remove_if_owned(self.move_by_target_resource, move.target.resource_ids, move.pod)
+            if move.wants_target:
                 self._peers[type_of(move.pod)].remove(_move_target_owner(move.pod))
 
     # -- lookups ----------------------------------------------------------------------------------
@@ -284,53 +292,57 @@ class Index:
     def has_resource(self, resource_id: str) -> bool:
         """Return whether an instance, a retired reservation or a move has that resource."""
         return (
-            resource_id in self.holders or resource_id in self.left or resource_id in self.targets
+            resource_id in self.instance_by_resource
+            or resource_id in self.retired_by_resource
+            or resource_id in self.move_by_target_resource
         )
 
-    def on_agent(self, agent_id: str) -> tuple[str, ...]:
+    def instances_on_agent(self, agent_id: str) -> tuple[str, ...]:
         """Return the names of the instances that hold a reservation on the agent."""
         return tuple(self._instances_by_agent.get(agent_id, ()))
 
-    def left_on(self, agent_id: str) -> tuple[str, ...]:
+    def retired_on_agent(self, agent_id: str) -> tuple[str, ...]:
         """Return the ids of the retired reservations on the agent."""
         return tuple(self._retired_by_agent.get(agent_id, ()))
 
-    def agents(self) -> set[str]:
+    def agents_with_reservations(self) -> set[str]:
         """Return the ids of the agents that have an instance's reservation or a retired one."""
         return self._instances_by_agent.keys() | self._retired_by_agent.keys()
 
-    def has_any_on(self, agent_id: str) -> bool:
+    def has_reservation_on(self, agent_id: str) -> bool:
         """Return whether the agent has an instance's reservation or a retired reservation."""
         return agent_id in self._instances_by_agent or agent_id in self._retired_by_agent
 
-    def left_by(self, name: str) -> tuple[str, ...]:
+    def retired_of(self, name: str) -> tuple[str, ...]:
         """Return the ids of the retired reservations that the instance has left."""
         return tuple(self._retired_by_instance.get(name, ()))
 
-    def peers_of(self, name: str, pod_type: str) -> Peers:
+    def peers_of(self, name: str, pod_type: str) -> PeerLocations:
         """Return the locations that count when an instance of the pod type is placed.
 
         These are the reservations of the other instances, the targets of their moves, and their
         retired reservations that have a live task.
         """
-        return self._peers[pod_type].without(name, _move_target_owner(name), *self.alive_of(name))
+        return self._peers[pod_type].without(
+            name, _move_target_owner(name), *self.live_retired_of(name)
+        )
 
-    def in_order(self, owners: Iterable[str]) -> list[str]:
+    def oldest_first(self, owners: Iterable[str]) -> list[str]:
         """Sort names of instances or ids of retired reservations by when they were first added."""
         return sorted(owners, key=self._sequence_numbers.__getitem__)
 
-    def has_to_kill(self, name: str) -> bool:
+    def may_have_tasks_to_kill(self, name: str) -> bool:
         """Return whether the instance has a live task that is stopping, or has left a reservation.
 
         The tasks of a retired reservation are killed whenever they turn out to run.
         """
         return name in self._stopping or name in self._retired_by_instance
 
-    def alive(self) -> list[str]:
+    def live_retired(self) -> list[str]:
         """Return the ids of the retired reservations that have a live task, the oldest first."""
         return sorted(self._live_retired, key=self._live_retired.__getitem__)
 
-    def alive_of(self, name: str) -> list[str]:
+    def live_retired_of(self, name: str) -> list[str]:
         """Return the ids of the instance's retired reservations with a live task, oldest first."""
         number_by_id = self._retired_by_instance.get(name, {})
         live_ids = number_by_id.keys() & self._live_retired.keys()

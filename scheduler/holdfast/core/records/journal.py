@@ -11,29 +11,29 @@ from dataclasses import dataclass
 
 from holdfast.codec import Codec
 from holdfast.core.effects import Journalled, Reply
-from holdfast.core.errors import Outcome
+from holdfast.core.errors import CommandOutcome
 
-KEPT = 500
+JOURNAL_SIZE = 500
 """The number of entries in the ring."""
 
-TEXT_LENGTH = 1000
+MAX_TEXT_LENGTH = 1000
 """The message of a reply is cut to this number of characters."""
 
-NAME_LENGTH = 200
+MAX_NAME_LENGTH = 200
 """The operator's name, and each part of a command, are cut to this number of characters."""
 
 STORED_STATUS = {
-    Outcome.DONE: 200,
-    Outcome.UNCHANGED: 208,
-    Outcome.INVALID: 400,
-    Outcome.NOT_FOUND: 404,
-    Outcome.CONFLICT: 409,
+    CommandOutcome.DONE: 200,
+    CommandOutcome.UNCHANGED: 208,
+    CommandOutcome.INVALID: 400,
+    CommandOutcome.NOT_FOUND: 404,
+    CommandOutcome.CONFLICT: 409,
 }
 """The HTTP status that stands for each outcome of a command in a stored entry."""
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class JournalEntry:
     """One command with its reply."""
 
     number: int
@@ -49,7 +49,7 @@ class Entry:
     text: str
     """The message of the reply."""
 
-    def journalled(self, service: str = "") -> Journalled:
+    def as_effect(self, service: str = "") -> Journalled:
         """Return the effect that passes this entry on to the scheduler's process."""
         return Journalled(self.at, self.by, self.what, self.status, self.text, service)
 
@@ -57,33 +57,35 @@ class Entry:
 class Journal:
     """The journal's entries in memory. The caller of `append` must store the new entry."""
 
-    def __init__(self, entries: Iterable[Entry] = ()) -> None:
+    def __init__(self, entries: Iterable[JournalEntry] = ()) -> None:
         oldest_first = sorted(entries, key=lambda entry: entry.number)
-        self.entries: deque[Entry] = deque(oldest_first, maxlen=KEPT)
+        self.entries: deque[JournalEntry] = deque(oldest_first, maxlen=JOURNAL_SIZE)
         """The latest entries, the oldest first."""
 
-    def note(self, by: str, command_parts: Sequence[str], reply: Reply, now: float) -> Entry:
+    def append(
+        self, by: str, command_parts: Sequence[str], reply: Reply, now: float
+    ) -> JournalEntry:
         """Add an entry for a command and its reply, and return the entry.
 
         `by` names the operator. `command_parts` are joined with spaces, except the empty ones.
         """
         number = self.entries[-1].number + 1 if self.entries else 0
-        entry = Entry(
+        entry = JournalEntry(
             number=number,
             at=now,
-            by=by[:NAME_LENGTH],
-            what=" ".join(part[:NAME_LENGTH] for part in command_parts if part),
+            by=by[:MAX_NAME_LENGTH],
+            what=" ".join(part[:MAX_NAME_LENGTH] for part in command_parts if part),
             status=STORED_STATUS[reply.outcome],
-            text=str(reply.body.get("message", ""))[:TEXT_LENGTH],
+            text=str(reply.body.get("message", ""))[:MAX_TEXT_LENGTH],
         )
         self.entries.append(entry)
         return entry
 
 
-def journal_path(entry: Entry) -> str:
+def journal_path(entry: JournalEntry) -> str:
     """Return the path in ZooKeeper of the entry's slot in the ring."""
-    return f"journal/{entry.number % KEPT:03}"
+    return f"journal/{entry.number % JOURNAL_SIZE:03}"
 
 
-ENTRY = Codec(Entry)
+JOURNAL_ENTRY_CODEC = Codec(JournalEntry)
 """Converts a `JournalEntry` to JSON and back."""

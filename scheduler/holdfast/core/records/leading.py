@@ -38,7 +38,7 @@ class UpdateOrder:
     """The names of the instances, in the order in which they are updated."""
 
 
-def leads(endpoint: str) -> str:
+def leadership_phrase(endpoint: str) -> str:
     """Return the phrase that follows a leader's name in a message, such as "leads primary".
 
     Many endpoints are named `leader`, so that name gets a more natural phrase.
@@ -86,7 +86,7 @@ class Switchover:
         return self.state is SwitchoverState.RUNNING
 
     @property
-    def words(self) -> str:
+    def description(self) -> str:
         """A description for messages, such as "db-0 hands leadership over to db-1 or db-2"."""
         role = "leadership" if self.endpoint == "leader" else self.endpoint
         return f"{self.former} hands {role} over to {' or '.join(self.candidates)}"
@@ -100,16 +100,16 @@ class SwitchoverLog:
     """The switchovers, the oldest first."""
 
 
-UPDATE_ORDER = Codec(UpdateOrder)
+UPDATE_ORDER_CODEC = Codec(UpdateOrder)
 """Converts an `UpdateOrder` to JSON and back."""
 
-SWITCHOVER_LOG = Codec(SwitchoverLog)
+SWITCHOVER_LOG_CODEC = Codec(SwitchoverLog)
 """Converts a `SwitchoverLog` to JSON and back."""
 
 
 def switchovers_to_json(log: SwitchoverLog) -> dict[str, Any]:
     """Return the JSON to store. A release without the feature `switchover` refuses to open it."""
-    return {**SWITCHOVER_LOG.to_json(log), REQUIRES: ["switchover"]}
+    return {**SWITCHOVER_LOG_CODEC.to_json(log), REQUIRES: ["switchover"]}
 
 
 def with_switchover(

@@ -19,37 +19,37 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from holdfast.core.effects import KeyOrder
+from holdfast.core.effects import KeyEffect
 from holdfast.core.records.adoption import ADOPTION_PATH, Adoption, adoption_to_json
+from holdfast.core.records.backup_turns import BackupTurn
 from holdfast.core.records.causes import Cause, CauseCode, may_lose_writes
-from holdfast.core.records.changes import Changes
+from holdfast.core.records.changes import InstanceChanges
 from holdfast.core.records.configs import Configs
-from holdfast.core.records.contents import doubt_peers
 from holdfast.core.records.encode import pod_path, retired_path, retired_to_json
 from holdfast.core.records.encryption import Keys
-from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
-from holdfast.core.records.index import Index
-from holdfast.core.records.leading import UPDATE_ORDER, UPDATE_ORDER_PATH, UpdateOrder
+from holdfast.core.records.framework_ids import NO_FRAMEWORK_IDS, FrameworkIds
+from holdfast.core.records.index import LedgerIndex
+from holdfast.core.records.leading import UPDATE_ORDER_CODEC, UPDATE_ORDER_PATH, UpdateOrder
 from holdfast.core.records.ledger_base import LedgerBase
-from holdfast.core.records.maintenance import CORDON, Cordon
-from holdfast.core.records.moves import MOVES, Move, move_to_json
+from holdfast.core.records.maintenance import CORDON_CODEC, Cordon
+from holdfast.core.records.moves import MOVES_FOLDER, Move, move_to_json
 from holdfast.core.records.observed import Observed
-from holdfast.core.records.packed_executor import packed
+from holdfast.core.records.packed_executor import pack_executor
 from holdfast.core.records.peer_addresses import PeerAddresses
 from holdfast.core.records.pod_kinds import PodKinds
-from holdfast.core.records.pods import Pod, Retired, surplus
+from holdfast.core.records.pods import Pod, Retired, surplus_instances
 from holdfast.core.records.policy import WITHOUT_POLICY
 from holdfast.core.records.replicated import Replicas, ReplicatedRecords
+from holdfast.core.records.retired_contents import forget_peer_copies
 from holdfast.core.records.sizes import (
     SIZES_PATH,
-    OrderedSize,
-    as_ordered,
-    ordered_size,
+    SizeRequest,
+    requested_size,
     sizes_to_json,
+    with_requested_sizes,
 )
-from holdfast.core.records.step_status import SameConfig
-from holdfast.core.records.turns import Turn
-from holdfast.core.records.unrecorded import newest
+from holdfast.core.records.step_status import ConfigComparison
+from holdfast.core.records.unrecorded import latest_ids
 from holdfast.service.encode import to_json
 from holdfast.service.instance_names import names_of, task_prefix, type_and_index, type_of
 from holdfast.service.model import PodSpec, ServiceSpec
@@ -59,7 +59,7 @@ TARGET_PATH = "target"
 """The path of the record with the config id of the target."""
 
 DEPLOYED_PATH = "deployed"
-"""The path of the record with `Ledger.deployed`."""
+"""The path of the record with `Ledger.deployed_config_id`."""
 
 GIVEN_UP_PATH = "given-up"
 """The path of the record with `Ledger.given_up`."""
@@ -95,11 +95,11 @@ class Ledger(LedgerBase):
         target_id: str,
         configs: Mapping[str, ServiceSpec],
         *,
-        framework: FrameworkIds = NONE_YET,
+        framework: FrameworkIds = NO_FRAMEWORK_IDS,
     ) -> None:
         """Create a ledger without records. `open_ledger` then fills in the stored ones."""
         super().__init__()
-        self.changes = Changes()
+        self.changes = InstanceChanges()
         """Collects the names of changed instances for the parts of the core."""
 
         # Stored records. Change them only through the methods, which queue the writes.
@@ -109,7 +109,7 @@ class Ledger(LedgerBase):
         """The config id of the target."""
         self.configs = Configs(configs)
         """The target and each definition that an instance was launched with, by config id."""
-        self.deployed: str | None = None
+        self.deployed_config_id: str | None = None
         """The config id of the last complete deployment of the service; None before the first."""
         self.updating = False
         """Whether the service was deployed before the target was set, so that this is an update."""
@@ -117,12 +117,12 @@ class Ledger(LedgerBase):
         """The instances by name."""
         self.retired: dict[str, Retired] = {}
         """The retired reservations by id."""
-        self.given_up = newest(())
+        self.given_up = latest_ids(())
         """The ids of tasks and resources that were dropped from the records on purpose, but may
         still exist. If one turns up, it is no sign that the records are outdated."""
-        self.replicated = ReplicatedRecords(self._write, self.changes.look_again)
+        self.replicated = ReplicatedRecords(self._write, self.changes.mark_changed)
         """The records of the replicated volumes."""
-        self.sizes: dict[str, OrderedSize] = {}
+        self.sizes: dict[str, SizeRequest] = {}
         """The minimum sizes that were requested for volumes beyond svc.yml, by `size_key`."""
         self.update_order = UpdateOrder()
         """The instances that an update restarts last, which are the service's leaders."""
@@ -138,15 +138,15 @@ class Ledger(LedgerBase):
         """The present and the previous Mesos framework ids."""
         self.policy = WITHOUT_POLICY
         """The site's policy, which limits what services may do."""
-        self.classes: Mapping[str, str] = {}
+        self.data_classes: Mapping[str, str] = {}
         """The policy's data class of each service, by the service's name without outer slashes."""
         self.keys = Keys()
         """The state of the keys of encrypted volumes."""
-        self.key_orders: list[KeyOrder] = []
+        self.key_effects: list[KeyEffect] = []
         """The effects of this step that make or destroy such keys."""
 
         # Derived from the records, and updated with each change.
-        self.index = Index()
+        self.index = LedgerIndex()
         """Lookup tables, for example from a task id to the task's instance."""
         self.kinds = PodKinds(self.pods)
         """The instances in groups that are alike, so that a command checks one of each group."""
@@ -173,11 +173,11 @@ class Ledger(LedgerBase):
         name, and then by instance name. `instances/activity.py` sets and reads it."""
 
         # Not stored. An update makes a new core for this ledger, which decides these again.
-        self.turns: dict[str, dict[str, Turn]] = {}
+        self.turns: dict[str, dict[str, BackupTurn]] = {}
         """The next work of each instance's backup tasks, by instance name and then by plan name."""
-        self.holds: dict[str, str] = {}
+        self.plan_holds: dict[str, str] = {}
         """By plan name, why the plan's run must wait. See `set_plan_hold`."""
-        self.repairing: frozenset[str] = frozenset()
+        self.repairing_plans: frozenset[str] = frozenset()
         """The names of the plans that launch despite their hold, because they may be a repair."""
 
     # -- instances and retired reservations -------------------------------------------------------
@@ -189,37 +189,39 @@ class Ledger(LedgerBase):
         for retired in retired_reservations:
             self._set_retired(retired)
 
-    def put_pod(self, pod: Pod, leaves: Cause = _UNSPECIFIED_REASON) -> None:
+    def put_pod(self, pod: Pod, retire_reason: Cause = _UNSPECIFIED_REASON) -> None:
         """Store the record of an instance.
 
         If the instance leaves a volume with this change, `retire_reason` says why. Replicated
         volumes that the record no longer lists are retired here. The caller retires a reservation.
         """
         previous = self.pods.get(pod.name)
-        if previous is not None and previous.replicated != pod.replicated:
-            finished_tasks = self.configs.finished(previous)
-            self.replicated.retire(previous, pod.replicated, leaves, finished_tasks)
-        if may_lose_writes(leaves):
-            doubt_peers(self, pod.type)
-        executor = packed(pod.executor)  # the same ExecutorInfo, in less memory
+        if previous is not None and previous.replicated_volume_ids != pod.replicated_volume_ids:
+            finished_tasks = self.configs.finished_tasks(previous)
+            self.replicated.retire(
+                previous, pod.replicated_volume_ids, retire_reason, finished_tasks
+            )
+        if may_lose_writes(retire_reason):
+            forget_peer_copies(self, pod.type)
+        executor = pack_executor(pod.executor)  # the same ExecutorInfo, in less memory
         compact_pod = pod if executor is pod.executor else replace(pod, executor=executor)
         name = self._set_pod(compact_pod)
         # `take_writes` encodes the instance later, because it may change again in this step.
         self._writes[pod_path(name)] = pod
 
-    def drop_pod(self, name: str, leaves: Cause = _UNSPECIFIED_REASON) -> None:
+    def drop_pod(self, name: str, retire_reason: Cause = _UNSPECIFIED_REASON) -> None:
         """Delete an instance's record, and retire its replicated volumes for the given reason."""
         pod = self.pods.pop(name)
-        if pod.replicated:
-            self.replicated.retire(pod, (), leaves, self.configs.finished(pod))
-        if may_lose_writes(leaves):
-            doubt_peers(self, pod.type)
+        if pod.replicated_volume_ids:
+            self.replicated.retire(pod, (), retire_reason, self.configs.finished_tasks(pod))
+        if may_lose_writes(retire_reason):
+            forget_peer_copies(self, pod.type)
         self.index.remove_pod(pod)
-        self.kinds.changed(name)
+        self.kinds.mark_changed(name)
         self.addresses[pod.type].put(pod, None)
         self._surplus.discard(name)
         self._next_surplus = None
-        self.changes.drop(name)
+        self.changes.on_record_dropped(name)
         # A later instance with the same name must not inherit the pauses and the sizes.
         if name in self.paused:
             self.put_paused(name, frozenset())
@@ -236,10 +238,10 @@ class Ledger(LedgerBase):
             self._next_surplus = None
         self.pods[name] = pod
         self.index.add_pod(pod, previous)
-        self.kinds.changed(name)
+        self.kinds.mark_changed(name)
         is_placed = pod.reservation is not None and pod.reservation.confirmed
         self.addresses[pod.type].put(pod, self.address_of(pod) if is_placed else None)
-        self.changes.put(name)
+        self.changes.on_record_put(name)
         return name
 
     def put_retired(self, retired: Retired) -> None:
@@ -253,12 +255,12 @@ class Ledger(LedgerBase):
             self.observed.forget_volume(volume.id)
             # The stamp proves a volume's identity and age. If the volume is not being destroyed,
             # its instance may be returning to it, and then needs the stamp.
-            if volume.id in self.intents:
+            if volume.id in self.destroy_intents:
                 self.observed.forget_stamp(volume.id)
         task_ids = [task.id for task in retired.tasks if not task.dead]
         self.give_up((*task_ids, *sorted(retired.reservation.resource_ids)))
         self.index.remove_retired(retired, permanently=True)
-        self.changes.look_again(retired.pod)
+        self.changes.mark_changed(retired.pod)
         self._write(retired_path(retired_id), None)
 
     def _set_retired(self, retired: Retired) -> None:
@@ -267,20 +269,20 @@ class Ledger(LedgerBase):
             self.index.remove_retired(previous)
         self.retired[retired.id] = retired
         self.index.add_retired(retired)
-        self.changes.look_again(retired.pod)
+        self.changes.mark_changed(retired.pod)
 
     def give_up(self, ids: Iterable[str]) -> None:
         """Store that these tasks and resources were dropped from the records on purpose."""
-        self.given_up = newest((*self.given_up, *ids))
+        self.given_up = latest_ids((*self.given_up, *ids))
         self._write(GIVEN_UP_PATH, {"ids": list(self.given_up)})
 
-    def forget_pauses(self) -> None:
+    def drop_orphaned_pauses(self) -> None:
         """Delete the pauses of instances that are not wanted and have no record.
 
         No operator could resume them, and a later instance of that name must not inherit them.
         """
         for name in list(self.paused):
-            if name not in self.pods and self.rank(name) is None:
+            if name not in self.pods and self.position_if_wanted(name) is None:
                 self.put_paused(name, frozenset())
 
     # -- moves ------------------------------------------------------------------------------------
@@ -297,9 +299,9 @@ class Ledger(LedgerBase):
             if move.target is None:
                 continue
             if move.witnesses is not None:  # the previous scheduler already had this doubt
-                self.observed.doubted[move.pod] = frozenset(move.witnesses)
+                self.observed.doubted_moves[move.pod] = frozenset(move.witnesses)
             elif not move.disposable:
-                self.observed.doubted[move.pod] = self._witness_task_ids(move)
+                self.observed.doubted_moves[move.pod] = self._witness_task_ids(move)
 
     def _witness_task_ids(self, move: Move) -> frozenset[str]:
         """Return the ids of the tasks that must have ended before the move could have finished."""
@@ -310,11 +312,11 @@ class Ledger(LedgerBase):
 
     def put_move(self, move: Move) -> None:
         self._set_move(move)
-        self._write(f"{MOVES}{move.pod}", move_to_json(move))
+        self._write(f"{MOVES_FOLDER}{move.pod}", move_to_json(move))
 
     def drop_move(self, name: str) -> None:
         self.index.remove_move(self.moves.pop(name))
-        self._write(f"{MOVES}{name}", None)
+        self._write(f"{MOVES_FOLDER}{name}", None)
 
     def _set_move(self, move: Move) -> None:
         previous = self.moves.get(move.pod)
@@ -323,29 +325,31 @@ class Ledger(LedgerBase):
         self.moves[move.pod] = move
         self.index.add_move(move)
         if previous is None or previous.phase is not move.phase:
-            self.changes.look_again(move.pod)
+            self.changes.mark_changed(move.pod)
 
     # -- other records that affect instances ------------------------------------------------------
 
-    def put_sizes(self, changed_sizes: Mapping[str, OrderedSize | None]) -> None:
+    def put_sizes(self, changed_sizes: Mapping[str, SizeRequest | None]) -> None:
         """Store minimum sizes of volumes, by `size_key`. A value of None deletes the request."""
         if not changed_sizes:
             return
         merged = {**self.sizes, **changed_sizes}
         self.sizes = {key: size for key, size in merged.items() if size is not None}
         self._resized_specs.clear()
-        self.configs.compare_with(self.sizes)
+        self.configs.set_requested_sizes(self.sizes)
         self._write(SIZES_PATH, sizes_to_json(self.sizes) if self.sizes else None)
         owners = {key.partition("/")[0] for key in changed_sizes}  # instances and pod types
         for name in self.instance_names():
             if name in owners or type_of(name) in owners:
-                self.changes.look_again(name)
+                self.changes.mark_changed(name)
 
-    def put_last(self, names: tuple[str, ...]) -> None:
+    def put_updated_last(self, names: tuple[str, ...]) -> None:
         """Store that the update to the target restarts these instances last, in that order."""
-        self._mark_changed((*self.last, *names))
+        self._mark_changed((*self.updated_last, *names))
         self.update_order = UpdateOrder(self.target_id, names)
-        self._write(UPDATE_ORDER_PATH, UPDATE_ORDER.to_json(self.update_order) if names else None)
+        self._write(
+            UPDATE_ORDER_PATH, UPDATE_ORDER_CODEC.to_json(self.update_order) if names else None
+        )
 
     def put_adoption(self, record: Adoption | None) -> None:
         """Store the state of the adoption. None deletes the record."""
@@ -356,7 +360,7 @@ class Ledger(LedgerBase):
     def put_cordon(self, cordon: Cordon) -> None:
         self.cordons[cordon.hostname] = cordon
         self._mark_changed(self.names_on_host(cordon.hostname))
-        self._write(f"cordons/{cordon.hostname}", CORDON.to_json(cordon))
+        self._write(f"cordons/{cordon.hostname}", CORDON_CODEC.to_json(cordon))
 
     def drop_cordon(self, hostname: str) -> None:
         del self.cordons[hostname]
@@ -365,7 +369,7 @@ class Ledger(LedgerBase):
 
     def _mark_changed(self, names: Iterable[str]) -> None:
         for name in names:
-            self.changes.look_again(name)
+            self.changes.mark_changed(name)
 
     # -- definitions ------------------------------------------------------------------------------
 
@@ -379,12 +383,12 @@ class Ledger(LedgerBase):
         self.service = service
         self.target_id = target_id
         self.configs[target_id] = service
-        self.updating = self.deployed is not None
+        self.updating = self.deployed_config_id is not None
         self._wanted_types = _wanted_types(service)
         self._update_surplus(previous_target)
         self.store_target()
-        self.drop_unused_configs(self.kinds.samples())
-        self.forget_pauses()
+        self.drop_unused_configs(self.kinds.one_of_each_kind())
+        self.drop_orphaned_pauses()
 
     def _update_surplus(self, previous_target: ServiceSpec) -> None:
         """Find the surplus instances of a new target, without a scan of all records."""
@@ -393,7 +397,9 @@ class Ledger(LedgerBase):
             new_count = self._wanted_types.get(spec.type, _UNWANTED_TYPE).instances
             candidates += names_of(spec.type, spec.count)[new_count:]
         self._surplus = {
-            name for name in candidates if name in self.pods and self.rank(name) is None
+            name
+            for name in candidates
+            if name in self.pods and self.position_if_wanted(name) is None
         }
         self._next_surplus = None
 
@@ -402,7 +408,7 @@ class Ledger(LedgerBase):
         self._write(config_path(self.target_id), to_json(self.service))
         self._write(TARGET_PATH, self._target_record())
 
-    def touch(self) -> None:
+    def force_write(self) -> None:
         """Queue a write that changes nothing.
 
         If another scheduler has taken over, the write fails, and so this scheduler finds out.
@@ -412,9 +418,9 @@ class Ledger(LedgerBase):
     def _target_record(self) -> dict[str, Any]:
         return {"id": self.target_id, "updating": self.updating}
 
-    def set_deployed(self) -> None:
+    def mark_deployed(self) -> None:
         """Store that the service is completely deployed under the target."""
-        self.deployed = self.target_id
+        self.deployed_config_id = self.target_id
         self._write(DEPLOYED_PATH, {"config": self.target_id})
 
     def put_config(self, config_id: str, service: ServiceSpec) -> None:
@@ -427,47 +433,49 @@ class Ledger(LedgerBase):
 
         `pods` need not have all instances. One instance of each group in `kinds` is enough.
         """
-        used_ids = {self.target_id, self.deployed, *self.replicated.configs()}
-        retired_pods = [retired.former for retired in self.retired.values()]
+        used_ids = {self.target_id, self.deployed_config_id, *self.replicated.used_config_ids()}
+        retired_pods = [retired.former_record for retired in self.retired.values()]
         for pod in (*pods, *retired_pods):
             for task in pod.tasks:
                 used_ids.add(task.config_id)
-                used_ids.add(task.reached)
-            used_ids.add(pod.deployed)
-            used_ids.update(pod.spared.values())
+                used_ids.add(task.goal_reached_under)
+            used_ids.add(pod.deployed_config_id)
+            used_ids.update(pod.tasks_counted_as_done.values())
         for config_id in set(self.configs) - used_ids:
             del self.configs[config_id]
             self._write(config_path(config_id), None)
 
     # -- decisions that are not stored ------------------------------------------------------------
 
-    def hold(self, plan: str, why: str | None, may_repair: bool = False) -> None:
+    def set_plan_hold(self, plan: str, why: str | None, may_repair: bool = False) -> None:
         """Limit where a plan's run may launch tasks.
 
         With a reason in `why`, the run launches nothing. With "", it launches only in instances
         that are ready. None removes the limit. If the run `may_repair` the service, it launches
         despite the limit in each instance that has the target definition.
         """
-        previous_why = self.holds.pop(plan, None)
-        was_repairing = plan in self.repairing
-        self.repairing = self.repairing | {plan} if may_repair else self.repairing - {plan}
+        previous_why = self.plan_holds.pop(plan, None)
+        was_repairing = plan in self.repairing_plans
+        self.repairing_plans = (
+            self.repairing_plans | {plan} if may_repair else self.repairing_plans - {plan}
+        )
         if why != previous_why or may_repair != was_repairing:
             self._mark_changed(self.instance_names())
         if why is not None:
-            self.holds[plan] = why
+            self.plan_holds[plan] = why
 
-    def set_turn(self, name: str, plan: str, turn: Turn | None) -> None:
+    def set_turn(self, name: str, plan: str, turn: BackupTurn | None) -> None:
         """Give the instance a turn in a backup plan, which launches a task. None ends the turn."""
         turn_by_plan = self.turns.pop(name, {})
         previous = turn_by_plan.pop(plan, None)
         if previous != turn:
-            self.changes.look_again(name)
+            self.changes.mark_changed(name)
         if turn is not None:
             turn_by_plan[plan] = turn
         if turn_by_plan:
             self.turns[name] = turn_by_plan
 
-    def turn_of(self, name: str, task_name: str) -> Turn | None:
+    def turn_of(self, name: str, task_name: str) -> BackupTurn | None:
         """Return the next work of a backup task of the instance; None if the task has no turn.
 
         A check, which changes no data, comes before other work.
@@ -478,12 +486,12 @@ class Ledger(LedgerBase):
                 return turn
         return turns[0] if turns else None
 
-    def begin_anew(self) -> None:
+    def reset_for_new_core(self) -> None:
         """Drop the followers and the unstored decisions of a core, before a new core continues."""
         self.changes.forget_followers()
         self.turns = {}
-        self.holds = {}
-        self.repairing = frozenset()
+        self.plan_holds = {}
+        self.repairing_plans = frozenset()
 
     # -- questions about the service --------------------------------------------------------------
 
@@ -498,19 +506,19 @@ class Ledger(LedgerBase):
         return task_prefix(self.service.name)
 
     @property
-    def roll_call(self) -> str:
+    def sentinel_task_id(self) -> str:
         """The id of a made-up task, whose status ends a reconciliation. See `unrecorded.py`."""
-        return f"{self.task_prefix}{self.observed.unrecorded.roll_call}"
+        return f"{self.task_prefix}{self.observed.unrecorded.sentinel_name}"
 
     @property
-    def last(self) -> tuple[str, ...]:
+    def updated_last(self) -> tuple[str, ...]:
         """The instances that the update to the target restarts last, in that order."""
         return self.update_order.last if self.update_order.about == self.target_id else ()
 
     @property
     def replicas(self) -> Replicas:
         """An immutable snapshot of the replicated volumes and their storages."""
-        return self.replicated.now
+        return self.replicated.snapshot
 
     @property
     def guardrails(self) -> Guardrails:
@@ -533,13 +541,13 @@ class Ledger(LedgerBase):
             if pod.reservation and pod.reservation.hostname == hostname
         ]
 
-    def leaving(self) -> Pod | None:
+    def next_to_decommission(self) -> Pod | None:
         """Return the unwanted instance that is decommissioned next; None if all are wanted."""
         if not self._surplus:
             return None
         if self._next_surplus is None:
             surplus_pods = {name: self.pods[name] for name in self._surplus}
-            self._next_surplus = surplus(self.service, surplus_pods)[0].name
+            self._next_surplus = surplus_instances(self.service, surplus_pods)[0].name
         return self.pods[self._next_surplus]
 
     def min_ready_secs(self, pod_type: str) -> int:
@@ -550,13 +558,13 @@ class Ledger(LedgerBase):
         """Return for how many seconds clients are sent elsewhere before an instance is stopped."""
         return next((spec.shutdown_delay for spec in self.service.pods if spec.type == pod_type), 0)
 
-    def asks_as_target(self, pod_type: str) -> SameConfig:
+    def comparison_with_target(self, pod_type: str) -> ConfigComparison:
         """Return a function that says whether a definition equals the target, for one pod type."""
-        return self.configs.asks_the_same(pod_type, self.target_id)
+        return self.configs.comparison_with(pod_type, self.target_id)
 
     # -- questions about one instance or task -----------------------------------------------------
 
-    def rank(self, name: str) -> tuple[int, int] | None:
+    def position_if_wanted(self, name: str) -> tuple[int, int] | None:
         """Return the instance's sort key in the order of svc.yml; None if it is not wanted."""
         pod_type, index = type_and_index(name)
         wanted = self._wanted_types.get(pod_type, _UNWANTED_TYPE)
@@ -567,15 +575,15 @@ class Ledger(LedgerBase):
 
         Return None if neither kind of record has the task.
         """
-        return self.index.owners.get(task_id)
+        return self.index.task_owners.get(task_id)
 
     def agent_of(self, task_id: str) -> str | None:
         """Return the id of the task's agent; None if the records do not say."""
-        moving_instance = self.index.transfers.get(task_id)
+        moving_instance = self.index.move_by_transfer_task.get(task_id)
         if moving_instance is not None:  # the task copies the volumes of a move
             transfer_tasks = self.moves[moving_instance].tasks
             return next(task.agent_id for task in transfer_tasks if task.id == task_id)
-        owner = self.index.owners.get(task_id, "")
+        owner = self.index.task_owners.get(task_id, "")
         record: Pod | Retired | None = self.pods.get(owner) or self.retired.get(owner)
         if record is None or record.reservation is None:
             return None
@@ -585,22 +593,24 @@ class Ledger(LedgerBase):
         """Return the definition with which the instance was launched. It must have tasks."""
         return self.configs[pod.launched_with].pod(pod.type)
 
-    def config_for(self, pod: Pod | None, may_move: bool) -> str:
+    def config_for(self, pod: Pod | None, may_update: bool) -> str:
         """Return the config id with which an instance should be launched now.
 
         A new instance gets the target, and so does one that the caller allows to be updated. Any
         other instance keeps its definition, so that a crash does not update it before its turn.
         """
-        if pod is None or not pod.tasks or may_move:
+        if pod is None or not pod.tasks or may_update:
             return self.target_id
         launched_id = pod.launched_with
         # A later definition may have needed no restart. Then the instance counts as running it.
-        for later_id in (self.target_id, self.deployed):
-            if later_id is not None and self.configs.asks_the_same(pod.type, later_id)(launched_id):
+        for later_id in (self.target_id, self.deployed_config_id):
+            if later_id is not None and self.configs.comparison_with(pod.type, later_id)(
+                launched_id
+            ):
                 return later_id
         return launched_id
 
-    def sized(self, spec: PodSpec, name: str) -> PodSpec:
+    def with_requested_sizes(self, spec: PodSpec, name: str) -> PodSpec:
         """Return `spec` with volumes at least as large as was requested for the instance `name`.
 
         The result is the same object for as long as `spec` and the requests do not change.
@@ -610,13 +620,13 @@ class Ledger(LedgerBase):
         cached_argument, cached_result = self._resized_specs.get(name, (None, spec))
         if cached_argument is spec:
             return cached_result
-        resized = as_ordered(spec, self.sizes, name)
+        resized = with_requested_sizes(spec, self.sizes, name)
         self._resized_specs[name] = spec, resized
         return resized
 
-    def ordered_size(self, name: str, path: str) -> int:
+    def requested_size(self, name: str, path: str) -> int:
         """Return the size in MB that was requested for the instance's volume; 0 if none was."""
-        return ordered_size(self.sizes, name, path)
+        return requested_size(self.sizes, name, path)
 
     def address_of(self, pod: Pod) -> str | None:
         """Return the IP address of the instance's tasks; None if it has none, or none is known yet.

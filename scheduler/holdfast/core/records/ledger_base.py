@@ -15,40 +15,49 @@ from typing import Any
 from immutables import Map
 
 from holdfast.core.effects import Journalled, Reply
-from holdfast.core.records.backups import BACKUPS, BackupRecord, backup_to_json
-from holdfast.core.records.encode import INTENT, intent_path, pod_path, pod_to_json
-from holdfast.core.records.journal import ENTRY, Journal, journal_path
+from holdfast.core.records.backup_runs import (
+    BACKUP_RUNS_FOLDER,
+    INSTANCE_RESULTS_CODEC,
+    RUN_LOG_CODEC,
+    BackupRunLog,
+    InstanceResults,
+    results_path,
+)
+from holdfast.core.records.backups import BACKUPS_FOLDER, BackupRecord, backup_to_json
+from holdfast.core.records.encode import INTENT_CODEC, intent_path, pod_path, pod_to_json
+from holdfast.core.records.journal import JOURNAL_ENTRY_CODEC, Journal, journal_path
 from holdfast.core.records.leading import (
     SWITCHOVERS_PATH,
     Switchover,
     SwitchoverLog,
     switchovers_to_json,
 )
-from holdfast.core.records.maintenance import WINDOW, Window
-from holdfast.core.records.moves import EVACUATIONS, Evacuation, evacuation_to_json
+from holdfast.core.records.maintenance import WINDOW_CODEC, MaintenanceWindow
+from holdfast.core.records.moves import EVACUATIONS_FOLDER, Evacuation, evacuation_to_json
 from holdfast.core.records.overrides import PlanOverrides, overrides_to_json
 from holdfast.core.records.pods import DestroyIntent, Pod
-from holdfast.core.records.replacements import HISTORY, HISTORY_PATH, ReplacementHistory
-from holdfast.core.records.runs import (
-    INSTANCE_RESULTS,
-    RUN_LOG,
-    RUNS,
-    InstanceResults,
-    RunLog,
-    results_path,
+from holdfast.core.records.replacements import (
+    HISTORY_PATH,
+    REPLACEMENT_HISTORY_CODEC,
+    ReplacementHistory,
 )
-from holdfast.core.records.starts import MOST_STARTS, SchedulerStart, start_path, start_to_json
-from holdfast.core.records.triggers import TRIGGERS, TriggerRecord, triggers_to_json
+from holdfast.core.records.scheduler_starts import (
+    MOST_STARTS,
+    SchedulerStart,
+    start_path,
+    start_to_json,
+)
+from holdfast.core.records.triggers import TRIGGERS_FOLDER, TriggerRecord, triggers_to_json
 from holdfast.core.records.uninstall import (
-    HOLDING,
-    HOLDINGS,
-    UNINSTALLING,
+    HELD_RESERVATION_CODEC,
+    HELD_RESERVATIONS_FOLDER,
+    UNINSTALLING_CODEC,
     UNINSTALLING_PATH,
     HeldReservation,
     Uninstalling,
 )
 
-PAUSED = "paused/"
+PAUSED_FOLDER = "paused/"
 """The folder of the records of paused tasks. Each record is named after its instance."""
 
 
@@ -61,9 +70,9 @@ class LedgerBase:
     def __init__(self) -> None:
         self._writes: dict[str, dict[str, Any] | Pod | None] = {}
         """The queued writes by path. None deletes the record. A `Pod` is not yet encoded."""
-        self.intents: dict[str, DestroyIntent] = {}
+        self.destroy_intents: dict[str, DestroyIntent] = {}
         """The permissions to destroy volumes, by volume id."""
-        self.orders: dict[str, PlanOverrides] = {}
+        self.plan_overrides: dict[str, PlanOverrides] = {}
         """The operators' overrides of plans, such as pauses, by plan name."""
         self.paused: dict[str, frozenset[str]] = {}
         """The names of the tasks that an operator has paused, by instance name."""
@@ -71,27 +80,27 @@ class LedgerBase:
         """The latest planned changes of the service's leader, the oldest first."""
         self.evacuations: dict[str, Evacuation] = {}
         """The hosts from which an operator moves all instances away, by hostname."""
-        self.windows: dict[str, Window] = {}
+        self.windows: dict[str, MaintenanceWindow] = {}
         """The maintenance windows of Mesos that the scheduler has accepted, by agent id."""
         self.backups: dict[str, BackupRecord] = {}
         """When backups were last made and tested, by the name of the backup plan."""
-        self.runs: Map[str, RunLog] = Map()
+        self.runs: Map[str, BackupRunLog] = Map()
         """The latest runs of each plan that makes or tests backups, by plan name."""
         self.results: Map[tuple[str, str], InstanceResults] = Map()
         """The results of these runs, by plan name and instance name."""
-        self.triggers: Map[str, TriggerRecord] = Map()
+        self.trigger_records: Map[str, TriggerRecord] = Map()
         """The state of each plan that starts automatically, by plan name."""
-        self.history = ReplacementHistory()
+        self.replacement_history = ReplacementHistory()
         """The recent automatic replacements of instances, and the last disaster."""
         self.journal = Journal()
         """The operators' latest commands."""
         self.files: dict[str, str] = {}
         """The contents of the small files that operators have stored, by file name."""
-        self.starts: dict[str, SchedulerStart] = {}
+        self.scheduler_starts: dict[str, SchedulerStart] = {}
         """The last start of each scheduler that may update the service by starting, by its name."""
         self.uninstalling: Uninstalling | None = None
         """The progress of the uninstall; None if the service is not being uninstalled."""
-        self.holdings: dict[str, HeldReservation] = {}
+        self.held_reservations: dict[str, HeldReservation] = {}
         """The reservations that the uninstall must release, by the id of their retired record."""
 
     # -- the queue of writes ----------------------------------------------------------------------
@@ -117,25 +126,25 @@ class LedgerBase:
     # -- operators' commands ----------------------------------------------------------------------
 
     def put_intent(self, intent: DestroyIntent) -> None:
-        self.intents[intent.volume_id] = intent
-        self._write(intent_path(intent.volume_id), INTENT.to_json(intent))
+        self.destroy_intents[intent.volume_id] = intent
+        self._write(intent_path(intent.volume_id), INTENT_CODEC.to_json(intent))
 
     def drop_intent(self, volume_id: str) -> None:
-        del self.intents[volume_id]
+        del self.destroy_intents[volume_id]
         self._write(intent_path(volume_id), None)
 
-    def put_orders(self, overrides: PlanOverrides) -> None:
-        self.orders[overrides.plan] = overrides
+    def put_plan_overrides(self, overrides: PlanOverrides) -> None:
+        self.plan_overrides[overrides.plan] = overrides
         self._write(f"plans/{overrides.plan}", overrides_to_json(overrides))
 
     def put_paused(self, instance: str, task_names: frozenset[str]) -> None:
         """Store that exactly these tasks of the instance are paused."""
         if task_names:
             self.paused[instance] = task_names
-            self._write(f"{PAUSED}{instance}", {"tasks": sorted(task_names)})
+            self._write(f"{PAUSED_FOLDER}{instance}", {"tasks": sorted(task_names)})
         else:
             self.paused.pop(instance, None)
-            self._write(f"{PAUSED}{instance}", None)
+            self._write(f"{PAUSED_FOLDER}{instance}", None)
 
     def put_file(self, name: str, content: str) -> None:
         self.files[name] = content
@@ -145,21 +154,21 @@ class LedgerBase:
         self, by: str, command_parts: Sequence[str], reply: Reply, now: float
     ) -> Journalled:
         """Store a command of the operator `by` in the journal. Return the effect for the entry."""
-        entry = self.journal.note(by, command_parts, reply, now)
-        self._write(journal_path(entry), ENTRY.to_json(entry))
-        return entry.journalled()
+        entry = self.journal.append(by, command_parts, reply, now)
+        self._write(journal_path(entry), JOURNAL_ENTRY_CODEC.to_json(entry))
+        return entry.as_effect()
 
-    def put_start(self, start: SchedulerStart) -> None:
+    def put_scheduler_start(self, start: SchedulerStart) -> None:
         """Store the start of a scheduler.
 
         A scheduler that starts at a new address has a new name. So that the records do not grow
         without limit, the oldest start is dropped when there are too many.
         """
-        self.starts[start.scheduler] = start
+        self.scheduler_starts[start.scheduler] = start
         self._write(start_path(start.scheduler), start_to_json(start))
-        if len(self.starts) > MOST_STARTS:
-            oldest = min(self.starts.values(), key=lambda candidate: candidate.since)
-            del self.starts[oldest.scheduler]
+        if len(self.scheduler_starts) > MOST_STARTS:
+            oldest = min(self.scheduler_starts.values(), key=lambda candidate: candidate.since)
+            del self.scheduler_starts[oldest.scheduler]
             self._write(start_path(oldest.scheduler), None)
 
     # -- maintenance and replacements -------------------------------------------------------------
@@ -171,45 +180,47 @@ class LedgerBase:
 
     def put_evacuation(self, evacuation: Evacuation) -> None:
         self.evacuations[evacuation.hostname] = evacuation
-        self._write(f"{EVACUATIONS}{evacuation.hostname}", evacuation_to_json(evacuation))
+        self._write(f"{EVACUATIONS_FOLDER}{evacuation.hostname}", evacuation_to_json(evacuation))
 
     def drop_evacuation(self, hostname: str) -> None:
         del self.evacuations[hostname]
-        self._write(f"{EVACUATIONS}{hostname}", None)
+        self._write(f"{EVACUATIONS_FOLDER}{hostname}", None)
 
-    def put_window(self, window: Window) -> None:
+    def put_window(self, window: MaintenanceWindow) -> None:
         self.windows[window.agent_id] = window
-        self._write(f"windows/{window.agent_id}", WINDOW.to_json(window))
+        self._write(f"windows/{window.agent_id}", WINDOW_CODEC.to_json(window))
 
     def drop_window(self, agent_id: str) -> None:
         del self.windows[agent_id]
         self._write(f"windows/{agent_id}", None)
 
-    def put_history(self, history: ReplacementHistory) -> None:
-        self.history = history
-        self._write(HISTORY_PATH, HISTORY.to_json(history))
+    def put_replacement_history(self, history: ReplacementHistory) -> None:
+        self.replacement_history = history
+        self._write(HISTORY_PATH, REPLACEMENT_HISTORY_CODEC.to_json(history))
 
     # -- backups and automatic plans --------------------------------------------------------------
 
     def put_backup(self, record: BackupRecord) -> None:
         self.backups[record.plan] = record
-        self._write(f"{BACKUPS}{record.plan}", backup_to_json(record))
+        self._write(f"{BACKUPS_FOLDER}{record.plan}", backup_to_json(record))
 
     def drop_backup(self, plan: str) -> None:
         del self.backups[plan]
-        self._write(f"{BACKUPS}{plan}", None)
+        self._write(f"{BACKUPS_FOLDER}{plan}", None)
 
-    def put_runs(self, log: RunLog) -> None:
+    def put_runs(self, log: BackupRunLog) -> None:
         self.runs = self.runs.set(log.plan, log)
-        self._write(f"{RUNS}{log.plan}", RUN_LOG.to_json(log))
+        self._write(f"{BACKUP_RUNS_FOLDER}{log.plan}", RUN_LOG_CODEC.to_json(log))
 
     def drop_runs(self, plan: str) -> None:
         self.runs = self.runs.delete(plan)
-        self._write(f"{RUNS}{plan}", None)
+        self._write(f"{BACKUP_RUNS_FOLDER}{plan}", None)
 
     def put_results(self, results: InstanceResults) -> None:
         self.results = self.results.set((results.plan, results.instance), results)
-        self._write(results_path(results.plan, results.instance), INSTANCE_RESULTS.to_json(results))
+        self._write(
+            results_path(results.plan, results.instance), INSTANCE_RESULTS_CODEC.to_json(results)
+        )
 
     def drop_results(self, plan: str, instance: str) -> None:
         self.results = self.results.delete((plan, instance))
@@ -217,25 +228,27 @@ class LedgerBase:
 
     def put_triggers(self, record: TriggerRecord) -> None:
         """Store the record, unless it is unchanged."""
-        if record != self.triggers.get(record.plan):
-            self.triggers = self.triggers.set(record.plan, record)
-            self._write(f"{TRIGGERS}{record.plan}", triggers_to_json(record))
+        if record != self.trigger_records.get(record.plan):
+            self.trigger_records = self.trigger_records.set(record.plan, record)
+            self._write(f"{TRIGGERS_FOLDER}{record.plan}", triggers_to_json(record))
 
     def drop_triggers(self, plan: str) -> None:
-        self.triggers = self.triggers.delete(plan)
-        self._write(f"{TRIGGERS}{plan}", None)
+        self.trigger_records = self.trigger_records.delete(plan)
+        self._write(f"{TRIGGERS_FOLDER}{plan}", None)
 
     # -- the uninstall ----------------------------------------------------------------------------
 
     def put_uninstalling(self, record: Uninstalling) -> None:
         self.uninstalling = record
-        self._write(UNINSTALLING_PATH, UNINSTALLING.to_json(record))
+        self._write(UNINSTALLING_PATH, UNINSTALLING_CODEC.to_json(record))
 
-    def put_holding(self, holding: HeldReservation) -> None:
-        self.holdings[holding.id] = holding
-        self._write(f"{HOLDINGS}{holding.id}", HOLDING.to_json(holding))
+    def put_held_reservation(self, holding: HeldReservation) -> None:
+        self.held_reservations[holding.id] = holding
+        self._write(
+            f"{HELD_RESERVATIONS_FOLDER}{holding.id}", HELD_RESERVATION_CODEC.to_json(holding)
+        )
 
-    def forget_all(self, record: Uninstalling) -> None:
+    def prepare_for_wipe(self, record: Uninstalling) -> None:
         """Set the uninstall's last state only in memory, and discard all queued writes.
 
         The service's records are about to be wiped, so nothing must be written any more.

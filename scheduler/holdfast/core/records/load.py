@@ -13,32 +13,47 @@ from typing import Any, TypeVar
 
 from immutables import Map
 
-from holdfast.core.records.adoption import ADOPTION, ADOPTION_PATH
-from holdfast.core.records.backups import BACKUPS, backup_from_json
-from holdfast.core.records.encode import INTENT, pod_from_json, retired_from_json
-from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
-from holdfast.core.records.journal import ENTRY, Journal
+from holdfast.core.records.adoption import ADOPTION_CODEC, ADOPTION_PATH
+from holdfast.core.records.backup_runs import (
+    BACKUP_RESULTS_FOLDER,
+    BACKUP_RUNS_FOLDER,
+    INSTANCE_RESULTS_CODEC,
+    RUN_LOG_CODEC,
+)
+from holdfast.core.records.backups import BACKUPS_FOLDER, backup_from_json
+from holdfast.core.records.encode import INTENT_CODEC, pod_from_json, retired_from_json
+from holdfast.core.records.first_time_work import skip_first_time_work_if_used
+from holdfast.core.records.framework_ids import NO_FRAMEWORK_IDS, FrameworkIds
+from holdfast.core.records.journal import JOURNAL_ENTRY_CODEC, Journal
 from holdfast.core.records.leading import (
-    SWITCHOVER_LOG,
+    SWITCHOVER_LOG_CODEC,
     SWITCHOVERS_PATH,
-    UPDATE_ORDER,
+    UPDATE_ORDER_CODEC,
     UPDATE_ORDER_PATH,
 )
 from holdfast.core.records.ledger import DEPLOYED_PATH, GIVEN_UP_PATH, TARGET_PATH, Ledger
-from holdfast.core.records.ledger_base import PAUSED
-from holdfast.core.records.maintenance import CORDON, WINDOW
-from holdfast.core.records.moves import EVACUATION, EVACUATIONS, MOVES, move_from_json
-from holdfast.core.records.overrides import OVERRIDES
+from holdfast.core.records.ledger_base import PAUSED_FOLDER
+from holdfast.core.records.maintenance import CORDON_CODEC, WINDOW_CODEC
+from holdfast.core.records.moves import (
+    EVACUATION_CODEC,
+    EVACUATIONS_FOLDER,
+    MOVES_FOLDER,
+    move_from_json,
+)
+from holdfast.core.records.overrides import OVERRIDES_CODEC
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.preparation import unless_new
-from holdfast.core.records.replacements import HISTORY, HISTORY_PATH
-from holdfast.core.records.replicated import REPLICATED, VOLUME
-from holdfast.core.records.runs import INSTANCE_RESULTS, RESULTS, RUN_LOG, RUNS
+from holdfast.core.records.replacements import HISTORY_PATH, REPLACEMENT_HISTORY_CODEC
+from holdfast.core.records.replicated import REPLICATED_FOLDER, REPLICATED_VOLUME_CODEC
+from holdfast.core.records.scheduler_starts import STARTS_FOLDER, start_from_json
 from holdfast.core.records.sizes import SIZES_PATH, sizes_from_json
-from holdfast.core.records.starts import STARTS, start_from_json
-from holdfast.core.records.triggers import TRIGGER_RECORD, TRIGGERS
-from holdfast.core.records.uninstall import HOLDING, HOLDINGS, UNINSTALLING, UNINSTALLING_PATH
-from holdfast.core.records.unrecorded import newest
+from holdfast.core.records.triggers import TRIGGER_RECORD_CODEC, TRIGGERS_FOLDER
+from holdfast.core.records.uninstall import (
+    HELD_RESERVATION_CODEC,
+    HELD_RESERVATIONS_FOLDER,
+    UNINSTALLING_CODEC,
+    UNINSTALLING_PATH,
+)
+from holdfast.core.records.unrecorded import latest_ids
 from holdfast.service.encode import config_id, from_json
 from holdfast.service.hosted import split_path
 from holdfast.service.model import ServiceSpec
@@ -74,7 +89,7 @@ class _PredecodedPodRecord(dict[str, Any]):
     pod: Pod
 
 
-def decoded_ahead(path: str, record: dict[str, Any]) -> dict[str, Any]:
+def predecode_record(path: str, record: dict[str, Any]) -> dict[str, Any]:
     """Return an equal record that `open_ledger` can read faster. The result must not be changed.
 
     A standby scheduler calls this while it waits, so that its takeover need not decode thousands of
@@ -97,7 +112,7 @@ def _decode_pod(record: Record) -> Pod:
 
 
 def open_ledger(
-    stored: Stored, definition: ServiceSpec, framework: FrameworkIds = NONE_YET
+    stored: Stored, definition: ServiceSpec, framework: FrameworkIds = NO_FRAMEWORK_IDS
 ) -> Ledger:
     """Return a ledger with the stored records of one service. Raises BadRecord.
 
@@ -111,7 +126,7 @@ def open_ledger(
     if stored.get(TARGET_PATH) is None:
         ledger.store_target()
     ledger.drop_unused_configs(ledger.pods.values())
-    ledger.forget_pauses()
+    ledger.drop_orphaned_pauses()
     return ledger
 
 
@@ -131,7 +146,7 @@ def _ledger_with_definitions(
     ledger = Ledger(configs[target_id], target_id, configs, framework=framework)
 
     deployed_record = stored.get(DEPLOYED_PATH)
-    ledger.deployed = deployed_record["config"] if deployed_record else None
+    ledger.deployed_config_id = deployed_record["config"] if deployed_record else None
     if target_record is None:
         ledger.updating = deployed_record is not None
     else:
@@ -146,40 +161,52 @@ def _load_records(ledger: Ledger, stored: Stored) -> None:
         return read_folder(stored, folder, decode).values()
 
     ledger.load_pods(read_all("pods/", _decode_pod), read_all("retired/", retired_from_json))
-    ledger.load_moves(read_all(MOVES, move_from_json))
-    ledger.replicated.load(read_all(REPLICATED, VOLUME.from_json))
-    ledger.evacuations = read_folder(stored, EVACUATIONS, EVACUATION.from_json)
-    ledger.given_up = newest(stored.get(GIVEN_UP_PATH, {}).get("ids", ()))
-    ledger.intents = {intent.volume_id: intent for intent in read_all("intents/", INTENT.from_json)}
-    all_overrides = read_all("plans/", OVERRIDES.from_json)
-    ledger.orders = {overrides.plan: overrides for overrides in all_overrides}
-    ledger.journal = Journal(read_all("journal/", ENTRY.from_json))
+    ledger.load_moves(read_all(MOVES_FOLDER, move_from_json))
+    ledger.replicated.load(read_all(REPLICATED_FOLDER, REPLICATED_VOLUME_CODEC.from_json))
+    ledger.evacuations = read_folder(stored, EVACUATIONS_FOLDER, EVACUATION_CODEC.from_json)
+    ledger.given_up = latest_ids(stored.get(GIVEN_UP_PATH, {}).get("ids", ()))
+    ledger.destroy_intents = {
+        intent.volume_id: intent for intent in read_all("intents/", INTENT_CODEC.from_json)
+    }
+    all_overrides = read_all("plans/", OVERRIDES_CODEC.from_json)
+    ledger.plan_overrides = {overrides.plan: overrides for overrides in all_overrides}
+    ledger.journal = Journal(read_all("journal/", JOURNAL_ENTRY_CODEC.from_json))
     ledger.files = read_folder(stored, "files/", lambda data: str(data["content"]))
-    ledger.windows = read_folder(stored, "windows/", WINDOW.from_json)
-    ledger.cordons = read_folder(stored, "cordons/", CORDON.from_json)
-    ledger.adoption = read_record(stored, ADOPTION_PATH, ADOPTION.from_json)
-    ledger.uninstalling = read_record(stored, UNINSTALLING_PATH, UNINSTALLING.from_json)
-    ledger.paused = read_folder(stored, PAUSED, lambda data: frozenset(data["tasks"]))
-    ledger.holdings = {holding.id: holding for holding in read_all(HOLDINGS, HOLDING.from_json)}
-    ledger.history = read_record(stored, HISTORY_PATH, HISTORY.from_json) or ledger.history
-    ledger.starts = {start.scheduler: start for start in read_all(STARTS, start_from_json)}
+    ledger.windows = read_folder(stored, "windows/", WINDOW_CODEC.from_json)
+    ledger.cordons = read_folder(stored, "cordons/", CORDON_CODEC.from_json)
+    ledger.adoption = read_record(stored, ADOPTION_PATH, ADOPTION_CODEC.from_json)
+    ledger.uninstalling = read_record(stored, UNINSTALLING_PATH, UNINSTALLING_CODEC.from_json)
+    ledger.paused = read_folder(stored, PAUSED_FOLDER, lambda data: frozenset(data["tasks"]))
+    ledger.held_reservations = {
+        holding.id: holding
+        for holding in read_all(HELD_RESERVATIONS_FOLDER, HELD_RESERVATION_CODEC.from_json)
+    }
+    ledger.replacement_history = (
+        read_record(stored, HISTORY_PATH, REPLACEMENT_HISTORY_CODEC.from_json)
+        or ledger.replacement_history
+    )
+    ledger.scheduler_starts = {
+        start.scheduler: start for start in read_all(STARTS_FOLDER, start_from_json)
+    }
 
-    ledger.backups = read_folder(stored, BACKUPS, backup_from_json)
-    ledger.runs = Map({log.plan: log for log in read_all(RUNS, RUN_LOG.from_json)})
-    all_results = read_all(RESULTS, INSTANCE_RESULTS.from_json)
+    ledger.backups = read_folder(stored, BACKUPS_FOLDER, backup_from_json)
+    ledger.runs = Map(
+        {log.plan: log for log in read_all(BACKUP_RUNS_FOLDER, RUN_LOG_CODEC.from_json)}
+    )
+    all_results = read_all(BACKUP_RESULTS_FOLDER, INSTANCE_RESULTS_CODEC.from_json)
     ledger.results = Map({(results.plan, results.instance): results for results in all_results})
 
-    update_order = read_record(stored, UPDATE_ORDER_PATH, UPDATE_ORDER.from_json)
+    update_order = read_record(stored, UPDATE_ORDER_PATH, UPDATE_ORDER_CODEC.from_json)
     if update_order is not None:
         ledger.update_order = update_order
-    switchover_log = read_record(stored, SWITCHOVERS_PATH, SWITCHOVER_LOG.from_json)
+    switchover_log = read_record(stored, SWITCHOVERS_PATH, SWITCHOVER_LOG_CODEC.from_json)
     if switchover_log is not None:
         ledger.switchovers = switchover_log.switchovers
-    trigger_records = read_all(TRIGGERS, TRIGGER_RECORD.from_json)
-    ledger.triggers = Map({record.plan: record for record in trigger_records})
+    trigger_records = read_all(TRIGGERS_FOLDER, TRIGGER_RECORD_CODEC.from_json)
+    ledger.trigger_records = Map({record.plan: record for record in trigger_records})
 
     ledger.sizes = read_record(stored, SIZES_PATH, sizes_from_json) or {}
-    ledger.configs.compare_with(ledger.sizes)
+    ledger.configs.set_requested_sizes(ledger.sizes)
 
 
 def _protect_used_volumes(ledger: Ledger) -> None:
@@ -190,7 +217,7 @@ def _protect_used_volumes(ledger: Ledger) -> None:
     """
     pods_without_tasks = [pod for pod in ledger.pods.values() if not pod.tasks]
     for pod in pods_without_tasks:
-        protected = unless_new(ledger, pod)
+        protected = skip_first_time_work_if_used(ledger, pod)
         if protected != pod:
             ledger.put_pod(protected)
 

@@ -11,11 +11,11 @@ server starts from the placeholder until an operator resumes the deploy plan.
 
 from holdfast.service.model import PodSpec
 
-UNKNOWN_CONFIG = "HOLDFAST_REBUILT"
+LOST_DEFINITION_VARIABLE = "HOLDFAST_REBUILT"
 """The environment variable that marks the servers in a placeholder. It also makes the placeholder
 differ from the supplied svc.yml, so that the deploy plan updates the instance."""
 
-UNCONFIRMED = (
+UNCONFIRMED_DEFINITION_MESSAGE = (
     "the svc.yml of `--rebuild` may not be the one that ran, so restarts and scheduled backups"
     " wait. Check its versions and settings, correct them with `holdfast update start`, and then"
     " type `holdfast plan resume deploy`"
@@ -23,6 +23,6 @@ UNCONFIRMED = (
 """The message for operators while work waits for their confirmation."""
 
 
-def is_lost(spec: PodSpec) -> bool:
+def is_lost_definition(spec: PodSpec) -> bool:
     """Return whether the pod's definition is only the placeholder for a lost definition."""
-    return any(UNKNOWN_CONFIG in task.env for task in spec.tasks)
+    return any(LOST_DEFINITION_VARIABLE in task.env for task in spec.tasks)

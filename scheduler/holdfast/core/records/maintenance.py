@@ -14,7 +14,7 @@ LEAD_SECONDS = 300.0
 
 
 @dataclass(frozen=True, slots=True)
-class Window:
+class MaintenanceWindow:
     """A period in which an agent may be taken down."""
 
     agent_id: str
@@ -22,33 +22,33 @@ class Window:
     end: float | None
     """None if the operator has given the window no duration."""
 
-    def going(self, now: float) -> bool:
+    def is_active_or_imminent(self, now: float) -> bool:
         """Return whether the agent may be down now, or within the next `LEAD_SECONDS`."""
-        return self.start - LEAD_SECONDS <= now and not self.over(now)
+        return self.start - LEAD_SECONDS <= now and not self.is_over(now)
 
-    def over(self, now: float) -> bool:
+    def is_over(self, now: float) -> bool:
         """Return whether the window has ended."""
         return self.end is not None and self.end <= now
 
-    def while_listed(self, now: float) -> "Window":
+    def extended_if_over(self, now: float) -> "MaintenanceWindow":
         """Return the window without an end if its end has passed, and otherwise unchanged.
 
         Use this while Mesos still lists the maintenance. The machine may then still be taken down,
         or stay away for longer than planned.
         """
-        return replace(self, end=None) if self.over(now) else self
+        return replace(self, end=None) if self.is_over(now) else self
 
-    def overlaps(self, other: "Window") -> bool:
+    def overlaps(self, other: "MaintenanceWindow") -> bool:
         ends_before_other = self.end is not None and self.end <= other.start
         begins_after_other = other.end is not None and other.end <= self.start
         return not ends_before_other and not begins_after_other
 
 
 @dataclass(frozen=True, slots=True)
-class Answered:
+class InverseOfferAnswer:
     """The scheduler's last answer to an agent's inverse offer. It is not stored."""
 
-    window: Window
+    window: MaintenanceWindow
     """The window that the inverse offer has asked for."""
     hostname: str
     """The hostname of the agent."""
@@ -65,8 +65,8 @@ class Cordon:
     """When the operator closed the host."""
 
 
-WINDOW = Codec(Window)
+WINDOW_CODEC = Codec(MaintenanceWindow)
 """Converts a `MaintenanceWindow` to JSON and back."""
 
-CORDON = Codec(Cordon)
+CORDON_CODEC = Codec(Cordon)
 """Converts a `Cordon` to JSON and back."""

@@ -12,12 +12,12 @@ target is kept, and the instance does not start on the source.
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.unrecorded import WAY_BACK
+from holdfast.core.records.unrecorded import OUTDATED_RECORDS_ADVICE
 
 
-def why_held(ledger: Ledger, name: str) -> str | None:
+def why_move_blocks_start(ledger: Ledger, name: str) -> str | None:
     """Return why the instance `name` must not start on the source of its move; None if it may."""
-    if name not in ledger.observed.doubted or ledger.uninstalling is not None:
+    if name not in ledger.observed.doubted_moves or ledger.uninstalling is not None:
         return None
     move = ledger.moves.get(name)
     if move is None or move.target is None or not move.target.volumes:
@@ -28,7 +28,7 @@ def why_held(ledger: Ledger, name: str) -> str | None:
     volume_id = move.target.volumes[0].id
     return (
         f"volume {volume_id} on {move.target.hostname} was made for a move of {name}, and has its"
-        f" newest data if the records were restored from a copy. Then {WAY_BACK}. If"
+        f" newest data if the records were restored from a copy. Then {OUTDATED_RECORDS_ADVICE}. If"
         f" they were not, it is a half copy: type `holdfast volumes destroy {volume_id}`"
     )
 
@@ -39,4 +39,4 @@ def _has_source_volumes(pod: Pod, move: Move) -> bool:
         return True
     # The move may convert volumes in Ceph to another storage. Such volumes are still the source
     # when the instance has another reservation, as after a failover to another agent.
-    return bool(pod.replicated and move.storage)
+    return bool(pod.replicated_volume_ids and move.storage)

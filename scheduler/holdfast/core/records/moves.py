@@ -23,16 +23,16 @@ from holdfast.core.records.encode import (
     reservation_to_json,
 )
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.replicated import FEATURE
+from holdfast.core.records.replicated import REPLICATED_FEATURE
 from holdfast.core.records.reservations import Reservation
-from holdfast.core.records.task_records import DEAD, UNCERTAIN
+from holdfast.core.records.task_records import DEAD_STATES, UNCERTAIN_STATES
 from holdfast.mesos.messages import TaskState
 from holdfast.releases import REQUIRES
 
-MOVES = "moves/"
+MOVES_FOLDER = "moves/"
 """The folder of the `Move` records in ZooKeeper. Each record is named after its instance."""
 
-EVACUATIONS = "evacuations/"
+EVACUATIONS_FOLDER = "evacuations/"
 """The folder of the `Evacuation` records. Each record is named after its host."""
 
 MOVE_LABEL = "move"
@@ -70,12 +70,12 @@ class MovePhase(StrEnum):
     CANCELLED = "cancelled"
 
 
-BEFORE_SWITCH = frozenset(
+PHASES_BEFORE_SWITCH = frozenset(
     {MovePhase.WAITING, MovePhase.COPYING, MovePhase.RESERVED, MovePhase.STOPPED}
 )
 """The phases of a running move in which the instance still has its source."""
 
-ENDED = frozenset({MovePhase.DONE, MovePhase.FAILED, MovePhase.CANCELLED})
+ENDED_MOVE_PHASES = frozenset({MovePhase.DONE, MovePhase.FAILED, MovePhase.CANCELLED})
 """The phases of a move that is over."""
 
 
@@ -98,11 +98,11 @@ class TransferTask:
     @property
     def live(self) -> bool:
         """Whether the task runs or is about to, as far as the scheduler knows."""
-        return self.state not in DEAD and self.state not in UNCERTAIN
+        return self.state not in DEAD_STATES and self.state not in UNCERTAIN_STATES
 
 
 @dataclass(frozen=True, slots=True)
-class Session:
+class TransferSession:
     """One attempt to copy the volumes. The receiver starts first, and both tasks end together."""
 
     id: str
@@ -121,7 +121,7 @@ class Session:
     def tasks(self) -> tuple[TransferTask, ...]:
         return (self.receiver,) if self.sender is None else (self.receiver, self.sender)
 
-    def with_task(self, task: TransferTask) -> "Session":
+    def with_task(self, task: TransferTask) -> "TransferSession":
         """Return the session with `task` as its receiver if the ids match, or else its sender."""
         if task.id == self.receiver.id:
             return replace(self, receiver=task)
@@ -168,7 +168,7 @@ class Move:
     status would prove that this record is current. It is None if the record is not in doubt."""
     sent: bool = False
     """Whether a receiver has accepted this target, and data for it."""
-    session: Session | None = None
+    session: TransferSession | None = None
     """The present attempt to copy; None between attempts."""
     failures: int = 0
     """The number of sessions that have failed."""
@@ -190,12 +190,12 @@ class Move:
     images: Annotated[tuple[str, ...], OMIT_EMPTY] = ()
     """The ids of the replicated volumes that a conversion copies into."""
 
-    def reattaches(self, pod: Pod | None) -> bool:
+    def only_reattaches(self, pod: Pod | None) -> bool:
         """Return whether the instance takes its replicated volumes along, so nothing is copied."""
-        return pod is not None and bool(pod.replicated) and not self.storage
+        return pod is not None and bool(pod.replicated_volume_ids) and not self.storage
 
     @property
-    def copies(self) -> bool:
+    def wants_target(self) -> bool:
         """Whether the move has reserved a target, and still intends to switch to it."""
         return self.phase in (MovePhase.COPYING, MovePhase.RESERVED, MovePhase.STOPPED)
 
@@ -204,11 +204,11 @@ class Move:
         """The transfer tasks of the present session."""
         return self.session.tasks if self.session is not None else ()
 
-    def entering(self, phase: MovePhase, now: float) -> "Move":
+    def with_phase(self, phase: MovePhase, now: float) -> "Move":
         """Return the move in another phase, which begins now."""
         return replace(self, phase=phase, since=now)
 
-    def without_session(self) -> "Move":
+    def with_session_over(self) -> "Move":
         """Return the move with its session marked as over, so that its tasks are killed."""
         ended_session = None if self.session is None else replace(self.session, over=True)
         return replace(self, session=ended_session)
@@ -240,7 +240,7 @@ class Evacuation:
 _MOVE_CODEC = Codec(Move)
 """Converts a `Move`, except its target. Reservations have their own stored form, in `encode.py`."""
 
-EVACUATION = Codec(Evacuation)
+EVACUATION_CODEC = Codec(Evacuation)
 """Converts an `Evacuation` to JSON and back."""
 
 
@@ -256,9 +256,9 @@ def _required_features(move: Move) -> list[str]:
     """Return the features that a release of Holdfast must know to open records with this move."""
     features = [MOVES_FEATURE]
     if move.storage or move.phase is MovePhase.RESERVED:
-        features.append(FEATURE)
+        features.append(REPLICATED_FEATURE)
     if move.target is not None and move.target.is_encrypted:
-        features.append(encryption.FEATURE)
+        features.append(encryption.ENCRYPTION_FEATURE)
     if move.target is not None and move.target.may_have_new_key:
         features.append(LABELS_FEATURE)
     return features
@@ -273,4 +273,4 @@ def move_from_json(data: Mapping[str, Any]) -> Move:
 
 def evacuation_to_json(evacuation: Evacuation) -> dict[str, Any]:
     """Return the JSON to store: the fields, and the feature that a reader must know."""
-    return {**EVACUATION.to_json(evacuation), REQUIRES: [MOVES_FEATURE]}
+    return {**EVACUATION_CODEC.to_json(evacuation), REQUIRES: [MOVES_FEATURE]}

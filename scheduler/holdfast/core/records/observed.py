@@ -11,11 +11,11 @@ the position of a stamp in the volume's history.
 
 from immutables import Map
 
-from holdfast.core.evidence.known import Evidence
-from holdfast.core.records.backups import BackupOf
-from holdfast.core.records.index import Place
+from holdfast.core.evidence.service_evidence import Evidence
+from holdfast.core.records.backups import BackupSubject
+from holdfast.core.records.index import AgentLocation
 from holdfast.core.records.restores import Restores
-from holdfast.core.records.unrecorded import Unrecorded
+from holdfast.core.records.unrecorded import UnrecordedSearch
 from holdfast.mesos.versions import Version
 from holdfast_executor.contract.stamp import Generation
 from holdfast_executor.contract.volume_use import VolumeUse
@@ -26,30 +26,30 @@ class Observed:
 
     def __init__(self, has_subscribed: bool) -> None:
         """`has_subscribed` says whether the framework existed in Mesos before this process."""
-        self.unrecorded = Unrecorded(has_subscribed)
+        self.unrecorded = UnrecordedSearch(has_subscribed)
         """The search for running tasks and for volumes that the records lack."""
-        self.doubted: dict[str, frozenset[str]] = {}
+        self.doubted_moves: dict[str, frozenset[str]] = {}
         """The moves to another agent whose records may be outdated, by instance name. If the
         records are an old copy, such a move may have finished long ago, and its target has the
         newest data. Each value has the ids of the tasks whose status would end the doubt."""
         self.evidence = Evidence()
         """The executors' reports about volumes and checks."""
-        self.used: Map[str, VolumeUse] = Map()
+        self.volume_use: Map[str, VolumeUse] = Map()
         """How full each volume was when it was last measured, by volume id."""
-        self.generations: dict[str, Generation] = {}
+        self.stamp_generations: dict[str, Generation] = {}
         """The newest generation of each volume, by volume id. It changes every minute, so it is
         only stored with the next write of the volume's instance."""
-        self.generations_of_reports: dict[str, Generation] = {}
+        self.reported_generations: dict[str, Generation] = {}
         """The newest generation in an executor's report, by volume id. Unlike a status update, a
         report is never repeated. So if later reports stay older, the volume was set back."""
-        self.reports_behind: dict[str, float] = {}
+        self.older_reports_since: dict[str, float] = {}
         """Since when the reports have had such an older generation, by volume id."""
         self.restores = Restores()
         """The backups that restores need, and the results of restores."""
-        self.elsewhere: dict[BackupOf, float] = {}
+        self.backups_in_previous_repository: dict[BackupSubject, float] = {}
         """The last good backups that are only in a repository which svc.yml no longer names. Each
         value is the time when the backup began."""
-        self.named_hosts: dict[str, Place] = {}
+        self.named_move_targets: dict[str, AgentLocation] = {}
         """By hostname, the zone and attributes of each host that an operator has named as the
         target of a move, from the host's last offer."""
         self.cannot_encrypt: dict[tuple[str, str], tuple[float, str]] = {}
@@ -59,17 +59,17 @@ class Observed:
         """The Mesos version of the master that the scheduler has last subscribed to."""
         self.policy_changed = 0.0
         """When the site's policy last changed, in seconds since the epoch; 0 if it has not."""
-        self.has_own_times = False
+        self.record_times_corrected = False
         """Whether the times in the records were checked against this process's clock, and fixed."""
 
     def forget_volume(self, volume_id: str) -> None:
         """Drop the measurements and reports of a volume."""
-        if volume_id in self.used:
-            self.used = self.used.delete(volume_id)
+        if volume_id in self.volume_use:
+            self.volume_use = self.volume_use.delete(volume_id)
         self.evidence = self.evidence.without_volume(volume_id)
 
     def forget_stamp(self, volume_id: str) -> None:
         """Drop the generations that were received for a volume."""
-        self.generations.pop(volume_id, None)
-        self.generations_of_reports.pop(volume_id, None)
-        self.reports_behind.pop(volume_id, None)
+        self.stamp_generations.pop(volume_id, None)
+        self.reported_generations.pop(volume_id, None)
+        self.older_reports_since.pop(volume_id, None)

@@ -14,11 +14,13 @@ from dataclasses import dataclass, field, replace
 from typing import Annotated, Any
 
 from holdfast.codec import OMIT_EMPTY, Codec, SortedSet
-from holdfast.core.errors import Outcome
-from holdfast.core.records.plan import Phase, Plan, Status, Step
+from holdfast.core.errors import CommandOutcome
+from holdfast.core.records.plan import Phase, Plan, PlanStatus, Step
 from holdfast.releases import REQUIRES
 
-AFTER_REBUILD = "the records were rebuilt, and nobody has typed `holdfast plan resume recovery` yet"
+AFTER_REBUILD_MESSAGE = (
+    "the records were rebuilt, and nobody has typed `holdfast plan resume recovery` yet"
+)
 """The message for work that waits because of `PlanOverrides.rebuilt`."""
 
 
@@ -72,7 +74,8 @@ class PlanOverrides:
 
     @property
     def run_id(self) -> str:
-        """The value of `Task.run` in the tasks that the current run of a custom plan launches."""
+        """The value of `Task.plan_run` in the tasks that the current run of a custom plan
+        launches."""
         return f"{self.plan}/{self.run}"
 
     @property
@@ -90,66 +93,68 @@ class PlanOverrides:
         return any((phase_name, step_name) not in self.forced for step_name in canary.held)
 
 
-def awaits_operator(overrides_by_plan: Mapping[str, PlanOverrides]) -> bool:
+def is_held_after_rebuild(overrides_by_plan: Mapping[str, PlanOverrides]) -> bool:
     """Return whether automatic work that can cost data must wait, because records were rebuilt."""
     return any(overrides.rebuilt for overrides in overrides_by_plan.values())
 
 
-def proceed(overrides: PlanOverrides, phase: Phase | None) -> tuple[PlanOverrides, Outcome]:
+def apply_continue(
+    overrides: PlanOverrides, phase: Phase | None
+) -> tuple[PlanOverrides, CommandOutcome]:
     """Apply `plan continue`: resume the plan or the phase, or release the phase's next canary.
 
     Without a phase the command releases no canary, because canaries belong to their phase.
     """
     if phase is None:
         if not (overrides.interrupted or overrides.rebuilt):
-            return overrides, Outcome.UNCHANGED
-        return replace(overrides, interrupted=False, rebuilt=False), Outcome.DONE
+            return overrides, CommandOutcome.UNCHANGED
+        return replace(overrides, interrupted=False, rebuilt=False), CommandOutcome.DONE
     if phase.name in overrides.phases:
-        return replace(overrides, phases=overrides.phases - {phase.name}), Outcome.DONE
+        return replace(overrides, phases=overrides.phases - {phase.name}), CommandOutcome.DONE
     canary = overrides.canaries.get(phase.name)
-    if canary is None or not canary.held or phase.status is Status.COMPLETE:
-        return overrides, Outcome.UNCHANGED
+    if canary is None or not canary.held or phase.status is PlanStatus.COMPLETE:
+        return overrides, CommandOutcome.UNCHANGED
     canaries = {**overrides.canaries, phase.name: replace(canary, released=canary.released + 1)}
-    return replace(overrides, canaries=canaries), Outcome.DONE
+    return replace(overrides, canaries=canaries), CommandOutcome.DONE
 
 
-def interrupt(
+def apply_interrupt(
     overrides: PlanOverrides, plan: Plan, phase: Phase | None
-) -> tuple[PlanOverrides, Outcome]:
+) -> tuple[PlanOverrides, CommandOutcome]:
     """Apply `plan interrupt`: start no new steps. Steps that are running or starting continue.
 
     A complete plan can be paused too, because it may get new steps at any time.
     """
     if phase is None:
         if overrides.interrupted:
-            return overrides, Outcome.UNCHANGED
-        return replace(overrides, interrupted=True), Outcome.DONE
+            return overrides, CommandOutcome.UNCHANGED
+        return replace(overrides, interrupted=True), CommandOutcome.DONE
     if phase.name in overrides.phases:
-        return overrides, Outcome.UNCHANGED
-    return replace(overrides, phases=overrides.phases | {phase.name}), Outcome.DONE
+        return overrides, CommandOutcome.UNCHANGED
+    return replace(overrides, phases=overrides.phases | {phase.name}), CommandOutcome.DONE
 
 
-def force_complete(
+def apply_force_complete(
     overrides: PlanOverrides, plan: Plan, phase: Phase | None, step: Step | None
-) -> tuple[PlanOverrides, Outcome]:
+) -> tuple[PlanOverrides, CommandOutcome]:
     """Apply `plan force-complete`: count the named steps as complete, whatever their status."""
     newly_forced = set()
     for plan_phase in plan.phases:
         for plan_step in plan_phase.steps:
             step_key = (plan_phase.name, plan_step.name)
-            if _is_named(step_key, phase, step) and plan_step.status is not Status.COMPLETE:
+            if _is_named(step_key, phase, step) and plan_step.status is not PlanStatus.COMPLETE:
                 newly_forced.add(step_key)
     if not newly_forced:
-        return overrides, Outcome.UNCHANGED
-    return replace(overrides, forced=overrides.forced | newly_forced), Outcome.DONE
+        return overrides, CommandOutcome.UNCHANGED
+    return replace(overrides, forced=overrides.forced | newly_forced), CommandOutcome.DONE
 
 
-def start(
+def apply_start(
     overrides: PlanOverrides, plan: Plan, parameters: Mapping[str, str], now: float
 ) -> PlanOverrides:
     """Apply `plan start` to a custom plan: begin a new run, or resume a run that is unfinished."""
     resumed = replace(overrides, interrupted=False, parameters=dict(parameters))
-    begins_new_run = plan.status is Status.COMPLETE or overrides.run == 0
+    begins_new_run = plan.status is PlanStatus.COMPLETE or overrides.run == 0
     if begins_new_run:
         return replace(
             resumed, run=overrides.run + 1, forced=frozenset(), done=frozenset(), started=now
@@ -158,14 +163,16 @@ def start(
     return resumed if overrides.done else replace(resumed, started=now)
 
 
-def stop(overrides: PlanOverrides) -> PlanOverrides:
+def apply_stop(overrides: PlanOverrides) -> PlanOverrides:
     """Apply `plan stop` to a custom plan: pause it at the beginning of a new run."""
     return replace(
         overrides, interrupted=True, run=overrides.run + 1, forced=frozenset(), done=frozenset()
     )
 
 
-def restart(overrides: PlanOverrides, phase: Phase | None, step: Step | None) -> PlanOverrides:
+def apply_restart(
+    overrides: PlanOverrides, phase: Phase | None, step: Step | None
+) -> PlanOverrides:
     """Apply `plan restart`: the named steps no longer count as done or as declared complete.
 
     As in dcos-commons, a restart of an entire plan or phase also ends its pause.
@@ -188,13 +195,13 @@ def _is_named(step_key: tuple[str, str], phase: Phase | None, step: Step | None)
     return step is None or step_name == step.name
 
 
-OVERRIDES = Codec(PlanOverrides, optional={"started"})
+OVERRIDES_CODEC = Codec(PlanOverrides, optional={"started"})
 """Converts `PlanOverrides` to JSON and back. Earlier releases did not write `started`."""
 
 
 def overrides_to_json(overrides: PlanOverrides) -> dict[str, Any]:
     """Return the JSON to store. After a rebuild it names a feature that a reader must know."""
-    data = OVERRIDES.to_json(overrides)
+    data = OVERRIDES_CODEC.to_json(overrides)
     if overrides.rebuilt or overrides.rebuilt_counts:
         data[REQUIRES] = ["rebuild-holds"]
     return data

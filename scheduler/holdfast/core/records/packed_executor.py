@@ -57,7 +57,7 @@ class PackedExecutor(Mapping[str, Any]):
         return len(self._keys)
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Mapping) and self.unpacked() == unpacked(other)
+        return isinstance(other, Mapping) and self.unpacked() == unpack_executor(other)
 
     def __repr__(self) -> str:
         return repr(self.unpacked())
@@ -69,12 +69,12 @@ class PackedExecutor(Mapping[str, Any]):
         return info
 
 
-def packed(info: Mapping[str, Any] | None) -> Mapping[str, Any] | None:
+def pack_executor(info: Mapping[str, Any] | None) -> Mapping[str, Any] | None:
     """Return a `PackedExecutor` for a dictionary. Return any other argument as it is."""
     return PackedExecutor(info) if isinstance(info, dict) else info
 
 
-def unpacked(info: Mapping[str, Any] | None) -> dict[str, Any]:
+def unpack_executor(info: Mapping[str, Any] | None) -> dict[str, Any]:
     """Return the ExecutorInfo as a dictionary, for a call or a record; an empty one for None."""
     return info.unpacked() if isinstance(info, PackedExecutor) else dict(info or {})
 

@@ -14,10 +14,10 @@ from holdfast.service.model import ImagePin, PodSpec
 PIN_LABEL = "holdfast_image_pin"
 """The key of the label. Its value is JSON with the image's name and the fields of the pin."""
 
-LATER_KEYS = ("config", "source", "blobs")
+OPTIONAL_PIN_KEYS = ("config", "source", "blobs")
 """The fields of a pin that releases before 0.17.0 did not write."""
 
-_PIN_CODEC = Codec(ImagePin, optional=LATER_KEYS)
+_PIN_CODEC = Codec(ImagePin, optional=OPTIONAL_PIN_KEYS)
 
 
 def pin_label(pod: PodSpec) -> str:
@@ -27,7 +27,7 @@ def pin_label(pod: PodSpec) -> str:
     return json.dumps({"image": pod.image, **asdict(pod.pin)})
 
 
-def pin_in(label: str, image: str | None) -> ImagePin | None:
+def pin_from_label(label: str, image: str | None) -> ImagePin | None:
     """Return the pin in a label's value; None if the value is invalid or is for another image."""
     try:
         fields = json.loads(label)

@@ -13,11 +13,11 @@ from enum import StrEnum
 
 from holdfast.service.model import Strategy
 
-ONE_BY_ONE = (Strategy.SERIAL, Strategy.SERIAL_CANARY)
+SERIAL_STRATEGIES = (Strategy.SERIAL, Strategy.SERIAL_CANARY)
 """The strategies that work on only one step, or one phase, at a time."""
 
 
-class Status(StrEnum):
+class PlanStatus(StrEnum):
     """The progress of a step, a phase or a plan."""
 
     ERROR = "ERROR"
@@ -39,10 +39,10 @@ class Status(StrEnum):
     COMPLETE = "COMPLETE"
 
 
-UNDER_WAY = frozenset({Status.STARTING, Status.STARTED})
+LAUNCHED_STATUSES = frozenset({PlanStatus.STARTING, PlanStatus.STARTED})
 """The statuses of a step whose tasks are launched, so that the step only needs time."""
 
-AT_WORK = frozenset({Status.PREPARED, Status.STARTING, Status.STARTED})
+BEGUN_STATUSES = frozenset({PlanStatus.PREPARED, PlanStatus.STARTING, PlanStatus.STARTED})
 """The statuses of a step that has begun, and is not complete."""
 
 
@@ -55,7 +55,7 @@ class Step:
     """The name of the instance."""
     tasks: tuple[str, ...]
     """The names of the tasks."""
-    status: Status
+    status: PlanStatus
     message: str = ""
     """What the step is doing or waiting for, as a message for operators."""
     held: bool = False
@@ -71,17 +71,19 @@ class Phase:
     steps: tuple[Step, ...]
     interrupted: bool = False
     """Whether an operator has paused the phase, so that it starts no new steps."""
-    passes: bool = False
+    skips_failing: bool = False
     """Whether the other steps go ahead while one instance fails. This is so in a run of backups."""
 
     @property
-    def status(self) -> Status:
+    def status(self) -> PlanStatus:
         if self.interrupted and not self.steps:
-            return Status.WAITING  # not COMPLETE, because the pause also holds future steps
+            return PlanStatus.WAITING  # not COMPLETE, because the pause also holds future steps
         candidate_statuses = [step.status for step in self.candidates()]
         waits_for_canary = not candidate_statuses and any(step.held for step in self.steps)
         step_statuses = [step.status for step in self.steps]
-        return aggregate(step_statuses, candidate_statuses, self.interrupted or waits_for_canary)
+        return aggregate_status(
+            step_statuses, candidate_statuses, self.interrupted or waits_for_canary
+        )
 
     def candidates(self) -> tuple[Step, ...]:
         """Return the steps that may be worked on now.
@@ -89,26 +91,26 @@ class Phase:
         In every strategy, the steps of one instance follow each other. While a canary waits, only
         the steps before that canary are worked on.
         """
-        open_steps = self.released()
-        if self.passes:
+        open_steps = self.unblocked_steps()
+        if self.skips_failing:
             # One step at a time. A step that pauses after a failure comes after all others.
-            begun = [step for step in open_steps if step.status in AT_WORK]
-            pending = [step for step in open_steps if step.status is Status.PENDING]
+            begun = [step for step in open_steps if step.status in BEGUN_STATUSES]
+            pending = [step for step in open_steps if step.status is PlanStatus.PENDING]
             return tuple((begun or pending or open_steps)[:1])
-        if self.strategy in ONE_BY_ONE:
+        if self.strategy in SERIAL_STRATEGIES:
             return open_steps[:1]
         first_step_by_instance: dict[str, Step] = {}
         for step in open_steps:
             first_step_by_instance.setdefault(step.pod, step)
         return tuple(first_step_by_instance.values())
 
-    def released(self) -> tuple[Step, ...]:
+    def unblocked_steps(self) -> tuple[Step, ...]:
         """Return the incomplete steps that neither a pause nor a waiting canary holds back."""
         if self.interrupted:
             return ()
         open_steps = []
         for step in self.steps:
-            if step.status is Status.COMPLETE:
+            if step.status is PlanStatus.COMPLETE:
                 continue
             if step.held:
                 break
@@ -131,22 +133,22 @@ class Plan:
     """Why an update does not continue by itself: an instance fails under the new definition."""
 
     @property
-    def status(self) -> Status:
+    def status(self) -> PlanStatus:
         if self.errors:
-            return Status.ERROR
+            return PlanStatus.ERROR
         if self.interrupted and not self.phases:
-            return Status.WAITING  # not COMPLETE, because the pause also holds future steps
+            return PlanStatus.WAITING  # not COMPLETE, because the pause also holds future steps
         phase_statuses = [phase.status for phase in self.phases]
         candidate_statuses = [phase.status for phase in self.candidate_phases()]
-        status = aggregate(phase_statuses, candidate_statuses, self.interrupted)
-        if self.stopped and status not in (Status.COMPLETE, Status.WAITING):
-            return Status.DELAYED
+        status = aggregate_status(phase_statuses, candidate_statuses, self.interrupted)
+        if self.stopped and status not in (PlanStatus.COMPLETE, PlanStatus.WAITING):
+            return PlanStatus.DELAYED
         return status
 
     @property
-    def has_runs(self) -> bool:
+    def is_backup_plan(self) -> bool:
         """Whether the plan shows the latest run of backups or of their test restores."""
-        return any(phase.passes for phase in self.phases)
+        return any(phase.skips_failing for phase in self.phases)
 
     def candidates(self) -> tuple[Step, ...]:
         """Return the steps that may be worked on now, in order."""
@@ -164,42 +166,44 @@ class Plan:
         """Return the phases that may be worked on now."""
         if self.interrupted:
             return ()
-        open_phases = tuple(phase for phase in self.phases if phase.status is not Status.COMPLETE)
-        return open_phases[:1] if self.strategy in ONE_BY_ONE else open_phases
+        open_phases = tuple(
+            phase for phase in self.phases if phase.status is not PlanStatus.COMPLETE
+        )
+        return open_phases[:1] if self.strategy in SERIAL_STRATEGIES else open_phases
 
 
-def aggregate(
-    children: Sequence[Status], candidates: Sequence[Status], interrupted: bool = False
-) -> Status:
+def aggregate_status(
+    children: Sequence[PlanStatus], candidates: Sequence[PlanStatus], interrupted: bool = False
+) -> PlanStatus:
     """Return the status of a phase from its steps, or the status of a plan from its phases.
 
     `children` has the statuses of all steps or phases, and `candidates` has the statuses of those
     that may be worked on now. The first rule that matches decides. The rules have the same order as
     in dcos-commons (PlanUtils.getAggregateStatus).
     """
-    if Status.ERROR in children:
-        return Status.ERROR
-    if all(status is Status.COMPLETE for status in children):
-        return Status.COMPLETE
+    if PlanStatus.ERROR in children:
+        return PlanStatus.ERROR
+    if all(status is PlanStatus.COMPLETE for status in children):
+        return PlanStatus.COMPLETE
     if interrupted:
-        return Status.WAITING
-    if candidates and all(status is Status.DELAYED for status in candidates):
-        return Status.DELAYED
-    if Status.PREPARED in children:
-        return Status.IN_PROGRESS
-    if Status.WAITING in candidates:
-        return Status.WAITING
-    if Status.IN_PROGRESS in candidates:
-        return Status.IN_PROGRESS
-    unfinished = {Status.PENDING, Status.STARTING, Status.STARTED, Status.DELAYED}
-    if Status.COMPLETE in children and not unfinished.isdisjoint(candidates):
-        return Status.IN_PROGRESS
-    if Status.PENDING in candidates:
-        return Status.PENDING
-    if Status.WAITING in children:
-        return Status.WAITING
-    if Status.STARTING in candidates:
-        return Status.STARTING
-    if Status.STARTED in candidates:
-        return Status.STARTED
-    return Status.IN_PROGRESS
+        return PlanStatus.WAITING
+    if candidates and all(status is PlanStatus.DELAYED for status in candidates):
+        return PlanStatus.DELAYED
+    if PlanStatus.PREPARED in children:
+        return PlanStatus.IN_PROGRESS
+    if PlanStatus.WAITING in candidates:
+        return PlanStatus.WAITING
+    if PlanStatus.IN_PROGRESS in candidates:
+        return PlanStatus.IN_PROGRESS
+    unfinished = {PlanStatus.PENDING, PlanStatus.STARTING, PlanStatus.STARTED, PlanStatus.DELAYED}
+    if PlanStatus.COMPLETE in children and not unfinished.isdisjoint(candidates):
+        return PlanStatus.IN_PROGRESS
+    if PlanStatus.PENDING in candidates:
+        return PlanStatus.PENDING
+    if PlanStatus.WAITING in children:
+        return PlanStatus.WAITING
+    if PlanStatus.STARTING in candidates:
+        return PlanStatus.STARTING
+    if PlanStatus.STARTED in candidates:
+        return PlanStatus.STARTED
+    return PlanStatus.IN_PROGRESS

@@ -8,7 +8,7 @@ records in memory, keeps these groups. They are not stored.
 from collections.abc import Hashable, Iterable, Mapping
 
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.task_records import NEVER_STARTED
+from holdfast.core.records.task_records import NEVER_STARTED_STATES
 
 
 class PodKinds:
@@ -29,11 +29,11 @@ class PodKinds:
         self._group_by_name: dict[str, _Group] = {}
         """The group of each instance, by instance name."""
 
-    def changed(self, name: str) -> None:
+    def mark_changed(self, name: str) -> None:
         """Register that the instance has a new record, or that its record was deleted."""
         self._changed[name] = None
 
-    def catch_up(self, names: Iterable[str]) -> None:
+    def regroup(self, names: Iterable[str]) -> None:
         """Put each of these instances into its right group, if the instance has changed."""
         for name in names:
             if name in self._changed:
@@ -41,12 +41,12 @@ class PodKinds:
                 self._remove_from_group(name)
                 self._add_to_group(name)
 
-    def samples(self) -> list[Pod]:
+    def one_of_each_kind(self) -> list[Pod]:
         """Return the instance with the highest index from each group.
 
         The result is sorted by pod type, and then by the lowest index in the group.
         """
-        self.catch_up(list(self._changed))
+        self.regroup(list(self._changed))
         groups = sorted(
             self._group_by_kind.values(),
             key=lambda group: (group.pod_type, min(group.index_by_name.values())),
@@ -57,7 +57,7 @@ class PodKinds:
             samples.append(self._pods[f"{group.pod_type}-{highest_index}"])
         return samples
 
-    def like(self, sample: Pod) -> list[Pod]:
+    def all_of_same_kind(self, sample: Pod) -> list[Pod]:
         """Return all instances of the same kind as a result of `one_of_each_kind`, by index."""
         index_by_name = self._group_by_name[sample.name].index_by_name
         names = sorted(index_by_name, key=index_by_name.__getitem__)
@@ -100,7 +100,13 @@ class _Group:
 def _kind_of(pod: Pod) -> Hashable:
     """Return a tuple of all facts in which the instances of one kind must be equal."""
     task_facts = [
-        (task.name, task.config_id, task.reached, task.run, task.state in NEVER_STARTED)
+        (
+            task.name,
+            task.config_id,
+            task.goal_reached_under,
+            task.plan_run,
+            task.state in NEVER_STARTED_STATES,
+        )
         for task in pod.tasks
     ]
     volume_facts = [
@@ -109,11 +115,13 @@ def _kind_of(pod: Pod) -> Hashable:
     ]
     return (
         pod.type,
-        pod.replicated,
+        pod.replicated_volume_ids,
         pod.may_hold_data,
         pod.launched_with if pod.tasks else None,
-        pod.deployed,
-        frozenset(pod.spared.values()) if pod.spared else None,  # more config ids
+        pod.deployed_config_id,
+        frozenset(pod.tasks_counted_as_done.values())
+        if pod.tasks_counted_as_done
+        else None,  # more config ids
         pod.reservation is None,
         *task_facts,
         *volume_facts,

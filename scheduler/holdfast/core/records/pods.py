@@ -21,10 +21,10 @@ from immutables import Map
 
 from holdfast.codec import OMIT_EMPTY, OMIT_NONE
 from holdfast.core.records.causes import Cause, CauseCode
-from holdfast.core.records.groups import Group, group_of
 from holdfast.core.records.reservations import Port, Reservation, Volume
+from holdfast.core.records.restore_groups import RestoreGroup, restore_group_of
 from holdfast.core.records.task_records import (
-    NEVER_STARTED,
+    NEVER_STARTED_STATES,
     Task,
 )
 from holdfast.service.model import PodSpec, ServiceSpec, backup_task
@@ -61,7 +61,7 @@ NO_SOURCES: Mapping[str, BackupSource] = Map()
 
 
 @dataclass(frozen=True, slots=True)
-class Home:
+class HomeAddress:
     """The address at which an instance served before a restore, and which it tries to keep."""
 
     hostname: str
@@ -83,20 +83,20 @@ class Predecessor:
     """The hostname of its agent."""
     source: Annotated[BackupSource | None, OMIT_EMPTY] = None
     """The backup that the new instance is restored from; None if it begins with EMPTY volumes."""
-    home: Annotated[Home | None, OMIT_EMPTY] = None
+    home: Annotated[HomeAddress | None, OMIT_EMPTY] = None
     """The address before a restore. Each instance that has left its volumes for the restore has a
     home, even if it gets its data from another instance and so has no `source`."""
 
 
 @dataclass(frozen=True, slots=True)
-class Origin:
+class MoveOrigin:
     """The address at which an instance served before it moved to another agent."""
 
     ip: str
     hostname: str
 
 
-class Stage(StrEnum):
+class AdoptionStage(StrEnum):
     """Which scheduler runs an instance while Holdfast adopts it from dcos-commons or Marathon."""
 
     OLD = "old"
@@ -108,7 +108,7 @@ class Stage(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Adopting:
+class InstanceAdoption:
     """The state of one instance while Holdfast adopts its service from an old scheduler."""
 
     name: str
@@ -117,7 +117,7 @@ class Adopting:
     """The Mesos resources that the old scheduler had reserved for the instance."""
     servers: int
     """The number of long-running tasks that the old scheduler runs in the instance."""
-    stage: Stage = Stage.OLD
+    stage: AdoptionStage = AdoptionStage.OLD
     since: float = 0.0
     """When the stage began."""
     wanted: bool = False
@@ -142,26 +142,26 @@ class Pod:
     """The last launch of each task."""
     executor: Json | None = None
     """The ExecutorInfo of the last launch. Tasks that join a running executor must repeat it."""
-    deployed: str | None = None
+    deployed_config_id: str | None = None
     """The config id under which the deploy plan last completed the instance; None if it has not."""
-    hook: str | None = None
+    pending_hook: str | None = None
     """The hook of svc.yml, `create` or `replace`, that must still run before the tasks start."""
-    replaced: Predecessor | None = None
+    predecessor: Predecessor | None = None
     """The previous instance, during a replacement or a restore. It becomes None when all tasks that
     were deployed have reached their goals again."""
-    spared: Mapping[str, str] = field(default_factory=dict)
+    tasks_counted_as_done: Mapping[str, str] = field(default_factory=dict)
     """The tasks that count as done although `tasks` has no launch of them: by task name, the config
     id under which the task was done. For example, the plan `replace` leaves a task out, or svc.yml
     lacked the task for a while."""
-    restart: Cause | None = None
+    pending_restart: Cause | None = None
     """Why the tasks must be restarted as soon as the instance may stop; None if they need not."""
     replace_at: float | None = None
     """When a replacement that an operator has requested happens, unless the instance is back."""
-    moved: Origin | None = None
+    address_before_move: MoveOrigin | None = None
     """The address that the other instances still know, until a moved instance serves again."""
-    replicated: tuple[str, ...] = ()
+    replicated_volume_ids: tuple[str, ...] = ()
     """The ids of the instance's replicated volumes."""
-    adoption: Adopting | None = None
+    adoption: InstanceAdoption | None = None
     """The state of the instance in an adoption from dcos-commons or Marathon; otherwise None."""
     _mounted: tuple[str, ...] | None = field(default=None, init=False, repr=False, compare=False)
     """The cached value of `mounted_replicated_ids`. It is not stored."""
@@ -210,12 +210,12 @@ class Pod:
     @property
     def stopping(self) -> Cause | None:
         """Why one of the live tasks is being killed; None if none is."""
-        return next((task.stopping for task in self.tasks if task.stopping and task.live), None)
+        return next((task.stop_cause for task in self.tasks if task.stop_cause and task.live), None)
 
     @property
     def stops_serving(self) -> bool:
         """Whether a live task is being killed. A plan's own task, like a backup, does not count."""
-        return any(task.live and task.stopping and not task.run for task in self.tasks)
+        return any(task.live and task.stop_cause and not task.plan_run for task in self.tasks)
 
     @property
     def drained(self) -> bool:
@@ -223,12 +223,12 @@ class Pod:
         drained_at = [task.since for task in self.tasks if task.message.code is CauseCode.DRAINED]
         if not drained_at or self.has_live_tasks:
             return False
-        return max(drained_at) >= max(task.launched for task in self.tasks)
+        return max(drained_at) >= max(task.launched_at for task in self.tasks)
 
     @property
     def was_installed(self) -> bool:
         """Whether the instance was deployed before, or takes over from a previous instance."""
-        return self.deployed is not None or self.replaced is not None
+        return self.deployed_config_id is not None or self.predecessor is not None
 
     # -- volumes ----------------------------------------------------------------------------------
 
@@ -244,24 +244,26 @@ class Pod:
     @property
     def volume_ids(self) -> tuple[str, ...]:
         """The ids of the instance's local and replicated volumes."""
-        return (*(volume.id for volume in self.local_volumes), *self.replicated)
+        return (*(volume.id for volume in self.local_volumes), *self.replicated_volume_ids)
 
     @property
     def holds_anything(self) -> bool:
         """Whether the instance has a reservation or a replicated volume."""
-        return self.reservation is not None or bool(self.replicated)
+        return self.reservation is not None or bool(self.replicated_volume_ids)
 
     @property
     def may_hold_data(self) -> bool:
         """Whether a task may have run on the instance's reservation, and written data."""
         if self.reservation is None:
             return False
-        return self.reservation.used or any(task.state not in NEVER_STARTED for task in self.tasks)
+        return self.reservation.used or any(
+            task.state not in NEVER_STARTED_STATES for task in self.tasks
+        )
 
     @property
     def data_location(self) -> str:
         """Where the volumes are, as a phrase for a message. The instance must have volumes."""
-        if self.replicated:
+        if self.replicated_volume_ids:
             return "in its storage"
         assert self.reservation is not None
         return f"on agent {self.reservation.hostname}"
@@ -269,10 +271,10 @@ class Pod:
     @property
     def data_outlives_agent(self) -> bool:
         """Whether the instance has volumes that another agent can attach, without a copy."""
-        return bool(self.replicated)
+        return bool(self.replicated_volume_ids)
 
     @property
-    def mounted(self) -> Collection[str]:
+    def mounted_replicated_ids(self) -> Collection[str]:
         """The ids of the replicated volumes that the last executor was launched with."""
         ids = self._mounted
         if ids is None:
@@ -283,34 +285,34 @@ class Pod:
     # -- a restore from a backup ------------------------------------------------------------------
 
     @property
-    def source(self) -> BackupSource | None:
+    def restore_source(self) -> BackupSource | None:
         """The backup that the new volumes are being filled from; None if there is no restore."""
-        return self.replaced.source if self.replaced is not None else None
+        return self.predecessor.source if self.predecessor is not None else None
 
     @property
     def restore_task(self) -> str | None:
         """The name of the task that fills the new volumes; None if there is no restore."""
-        return backup_task(self.source.backup) if self.source is not None else None
+        return backup_task(self.restore_source.backup) if self.restore_source is not None else None
 
     @property
-    def home(self) -> Home | None:
+    def address_before_restore(self) -> HomeAddress | None:
         """The instance's address before the restore that is under way; None without a restore."""
-        return self.replaced.home if self.replaced is not None else None
+        return self.predecessor.home if self.predecessor is not None else None
 
     # -- an adoption from an old scheduler --------------------------------------------------------
 
     @property
-    def is_foreign(self) -> bool:
+    def is_unadopted(self) -> bool:
         """Whether the instance is not adopted yet, or is being given back.
 
         Holdfast must not start it, because its reservation may have the old scheduler's labels.
         """
-        return self.adoption is not None and self.adoption.stage is not Stage.ADOPTED
+        return self.adoption is not None and self.adoption.stage is not AdoptionStage.ADOPTED
 
     @property
-    def is_old(self) -> bool:
+    def is_run_by_old_scheduler(self) -> bool:
         """Whether the old scheduler runs the instance."""
-        return self.adoption is not None and self.adoption.stage is Stage.OLD
+        return self.adoption is not None and self.adoption.stage is AdoptionStage.OLD
 
     @property
     def old_tasks(self) -> tuple[Task, ...]:
@@ -320,7 +322,7 @@ class Pod:
     @property
     def servers(self) -> tuple[Task, ...]:
         """The tasks that clients and other instances see, whichever scheduler runs them."""
-        return self.old_tasks if self.is_foreign else self.tasks
+        return self.old_tasks if self.is_unadopted else self.tasks
 
     def server(self, name: str) -> Task | None:
         """Return the task with that name among the `servers`; None if there is none."""
@@ -336,7 +338,7 @@ class Retired:
     """
 
     id: str
-    former: Pod
+    former_record: Pod
     """The instance's record when it left, so that an operator can give all of it back."""
     reason: Cause
     """Why the instance has left."""
@@ -346,22 +348,22 @@ class Retired:
     @property
     def pod(self) -> str:
         """The name of the instance."""
-        return self.former.name
+        return self.former_record.name
 
     @property
     def reservation(self) -> Reservation:
-        assert self.former.reservation is not None, "only what holds something is retired"
-        return self.former.reservation
+        assert self.former_record.reservation is not None, "only what holds something is retired"
+        return self.former_record.reservation
 
     @property
     def tasks(self) -> tuple[Task, ...]:
-        return self.former.tasks
+        return self.former_record.tasks
 
     @property
-    def group(self) -> Group | None:
+    def group(self) -> RestoreGroup | None:
         """A value that is equal for instances which have left their volumes together, as in a
         restore, and so can only return together. It is None for any other retirement."""
-        return group_of(self.former.type, self.reason, self.at)
+        return restore_group_of(self.former_record.type, self.reason, self.at)
 
 
 @dataclass(frozen=True, slots=True)
@@ -381,7 +383,7 @@ class DestroyIntent:
     decided. It is None before that decision."""
 
 
-def surplus(service: ServiceSpec, pods: Mapping[str, Pod]) -> list[Pod]:
+def surplus_instances(service: ServiceSpec, pods: Mapping[str, Pod]) -> list[Pod]:
     """Return the instances that `service` no longer asks for, in the order of their removal.
 
     Pod types that svc.yml lacks come first, sorted by name. The other types follow, from the last

@@ -15,7 +15,7 @@ from holdfast.service.policy.model import NO_POLICY, SitePolicy
 POLICY_PATH = "policy"
 """The path of the stored copy in ZooKeeper."""
 
-FEATURE = "guardrails"
+GUARDRAILS_FEATURE = "guardrails"
 """The feature that the stored copy requires. A release of Holdfast without guardrails therefore
 refuses to open the records, instead of ignoring the policy."""
 
@@ -30,13 +30,13 @@ class PolicyText:
     """The contents of the file."""
 
 
-POLICY_TEXT = Codec(PolicyText)
+POLICY_TEXT_CODEC = Codec(PolicyText)
 """Converts a `PolicyText` to JSON and back."""
 
 
 def policy_to_json(policy_file: PolicyText) -> dict[str, Any]:
     """Return the JSON to store: the fields, and the feature that a reader must know."""
-    return {**POLICY_TEXT.to_json(policy_file), REQUIRES: [FEATURE]}
+    return {**POLICY_TEXT_CODEC.to_json(policy_file), REQUIRES: [GUARDRAILS_FEATURE]}
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,13 +47,13 @@ class PolicyInForce:
     """The parsed rules."""
     file: PolicyText | None = None
     """The file that the rules were read from; None without a policy."""
-    trouble: str = ""
+    file_problem: str = ""
     """Why the present contents of the file of `--policy` are not in force; "" if they are."""
     since: float = 0.0
     """When that problem began, in seconds since the epoch."""
 
     @property
-    def kept(self) -> PolicyText | None:
+    def text_to_store(self) -> PolicyText | None:
         """The copy that belongs in ZooKeeper; None if there should be none.
 
         A file without any rule is not stored. That is how an operator ends the use of a policy.

@@ -36,5 +36,5 @@ class ReplacementHistory:
         return replace(self, replacements=(*recent, now))
 
 
-HISTORY = Codec(ReplacementHistory)
+REPLACEMENT_HISTORY_CODEC = Codec(ReplacementHistory)
 """Converts a `ReplacementHistory` to JSON and back."""

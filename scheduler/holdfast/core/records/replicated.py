@@ -24,29 +24,29 @@ from holdfast.codec import OMIT_NONE, Codec
 from holdfast.core.records import encryption
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.encryption import Encryption
-from holdfast.core.records.groups import Group, group_of
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.pods import Pod
+from holdfast.core.records.restore_groups import RestoreGroup, restore_group_of
 from holdfast.releases import REQUIRES
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
 
-REPLICATED = "replicated/"
+REPLICATED_FOLDER = "replicated/"
 """The folder of the `ReplicatedVolume` records in ZooKeeper. Each is named by the volume's id."""
 
-FEATURE = "replicated-volumes"
+REPLICATED_FEATURE = "replicated-volumes"
 """The feature that a release of Holdfast must know to open records with replicated volumes."""
 
 REPLICATED_LABEL = "holdfast_replicated"
 """The key of a label on the tasks of an instance with replicated volumes. The master still shows a
 task's labels while its agent is unreachable."""
 
-FOUND = Cause(CauseCode.REBUILT, "the storage knows of a later use than the records")
+FOUND_IN_STORAGE = Cause(CauseCode.REBUILT, "the storage knows of a later use than the records")
 """The reason for which a volume counts as retired when its claim is newer than the records."""
 
 
 @dataclass(frozen=True, slots=True)
-class Left:
+class VolumeRetirement:
     """The stored facts about how an instance has left a volume, and what a return to it needs."""
 
     reason: Cause
@@ -92,7 +92,7 @@ class ReplicatedVolume:
     """Whether the image was created. From then on, a missing image is an error."""
     used: bool = False
     """Whether a task may have written to the volume. From then on, it is never formatted."""
-    left: Left | None = None
+    left: VolumeRetirement | None = None
     """The facts about the volume's retirement; None while its instance uses it."""
     destroy: bool = False
     """Whether an operator has asked to destroy the volume."""
@@ -120,7 +120,7 @@ class ReplicatedVolume:
 
     def is_mounted_in(self, pod: Pod) -> bool:
         """Return whether the instance's last executor was launched with this volume."""
-        return self.id in pod.mounted
+        return self.id in pod.mounted_replicated_ids
 
     def is_mounted_under(self, spec: PodSpec) -> bool:
         """Return whether a launch of `spec` mounts this volume. After a rollback it may not."""
@@ -129,7 +129,7 @@ class ReplicatedVolume:
     @property
     def is_found(self) -> bool:
         """Whether the claim shows a later use than the records, and no decision has followed."""
-        return self.left is not None and self.left.reason.code is FOUND.code
+        return self.left is not None and self.left.reason.code is FOUND_IN_STORAGE.code
 
     @property
     def is_ignored(self) -> bool:
@@ -137,16 +137,16 @@ class ReplicatedVolume:
         return self.foreign and self.left is not None and not self.destroy
 
     @property
-    def group(self) -> Group | None:
+    def group(self) -> RestoreGroup | None:
         """A value that is equal for volumes which their instances have left together, as in a
         restore. It is None for a volume in use, and for any other retirement."""
         if self.left is None:
             return None
-        return group_of(type_of(self.pod), self.left.reason, self.left.at)
+        return restore_group_of(type_of(self.pod), self.left.reason, self.left.at)
 
 
 @dataclass(frozen=True, slots=True)
-class Trouble:
+class StorageFailure:
     """The failure of requests to a storage. It is not stored."""
 
     fault: Fault
@@ -158,7 +158,7 @@ class Trouble:
 
 
 @dataclass(frozen=True, slots=True)
-class StorageSeen:
+class ObservedStorage:
     """The state of one storage class, as this scheduler has last observed it. It is not stored."""
 
     pool: PoolState | None = None
@@ -167,13 +167,13 @@ class StorageSeen:
     """The images by volume id; None until the pool has listed them once."""
     at: float = 0.0
     """When `pool` was observed."""
-    trouble: Trouble | None = None
+    failure: StorageFailure | None = None
     """Why the storage cannot be used now; None if no failure is known."""
     since: float = 0.0
     """Since when the storage can be used, if it has no `failure`."""
-    began: Map[str, float] = field(default_factory=Map)
+    bad_states_since: Map[str, float] = field(default_factory=Map)
     """Since when the pool has been in each bad state: "degraded", "unfit", "full" or "filling"."""
-    unusable: Map[str, float] = field(default_factory=Map)
+    unusable_since: Map[str, float] = field(default_factory=Map)
     """Since when each unusable image has been unusable, by volume id."""
 
 
@@ -183,9 +183,9 @@ class Replicas:
 
     volumes: Map[str, ReplicatedVolume] = field(default_factory=Map)
     """The records by volume id."""
-    storages: Map[str, StorageSeen] = field(default_factory=Map)
+    storages: Map[str, ObservedStorage] = field(default_factory=Map)
     """The observed state of each storage class, by its name."""
-    troubles: Map[str, Trouble] = field(default_factory=Map)
+    failures: Map[str, StorageFailure] = field(default_factory=Map)
     """The failing requests about single volumes, by volume id."""
 
     @cached_property
@@ -195,18 +195,18 @@ class Replicas:
         return frozenset(volume.storage for volume in volumes if not volume.is_ignored)
 
     @cached_property
-    def found(self) -> Mapping[str, Collection[str]]:
+    def found_by_instance(self) -> Mapping[str, Collection[str]]:
         """By instance name, the ids of the volumes that a storage has and the records lacked."""
         ids_by_instance: dict[str, set[str]] = {}
         for volume in self.volumes.values():
             if volume.is_found and not volume.foreign:
                 ids_by_instance.setdefault(volume.pod, set()).add(volume.id)
-        for volume_id, (_, image) in self.foreign().items():
+        for volume_id, (_, image) in self.unrecorded_images().items():
             assert image.claim is not None
             ids_by_instance.setdefault(image.claim.owner.pod, set()).add(volume_id)
         return ids_by_instance
 
-    def foreign(self) -> dict[str, tuple[str, ImageState]]:
+    def unrecorded_images(self) -> dict[str, tuple[str, ImageState]]:
         """Return the images that are claimed under the service's name, but have no record.
 
         The keys are volume ids. Each value has the name of the storage class, and the image.
@@ -230,7 +230,7 @@ class Replicas:
             if volume.encryption is not None:
                 yield volume, volume.encryption
 
-    def lacking(self, ids: Iterable[str]) -> list[str]:
+    def with_missing_image(self, ids: Iterable[str]) -> list[str]:
         """Return those ids whose image was never created, or is known to be missing."""
         missing_ids = []
         for volume in self._recorded(ids):
@@ -241,16 +241,16 @@ class Replicas:
                 missing_ids.append(volume.id)
         return missing_ids
 
-    def refused(self, ids: Iterable[str]) -> list[str]:
+    def with_refusing_storage(self, ids: Iterable[str]) -> list[str]:
         """Return the ids whose storage refuses the scheduler, as Ceph does if the pool is gone."""
         refused_ids = []
         for volume in self._recorded(ids):
-            failure = self._state_of(volume.storage).trouble
+            failure = self._state_of(volume.storage).failure
             if failure is not None and failure.fault is Fault.REFUSED:
                 refused_ids.append(volume.id)
         return refused_ids
 
-    def left_with(self, volume: ReplicatedVolume) -> dict[str, ReplicatedVolume]:
+    def retired_together_with(self, volume: ReplicatedVolume) -> dict[str, ReplicatedVolume]:
         """Return by instance name one volume of each instance that has left its data with `volume`.
 
         The instances are in the order of their indexes. `volume` stands for its own instance.
@@ -262,17 +262,17 @@ class Replicas:
         members.sort(key=lambda member: (len(member.pod), member.pod, member.path))
         return {member.pod: member for member in (*members, volume)}
 
-    def why_away(self, storage: str) -> str:
+    def why_unavailable(self, storage: str) -> str:
         """Return why no volume of that storage class can be attached now; "" if one can."""
         state = self._state_of(storage)
-        if state.trouble is not None:
-            return f"storage {storage} cannot be used: {state.trouble.text}"
+        if state.failure is not None:
+            return f"storage {storage} cannot be used: {state.failure.text}"
         if state.images is None:
             return f"storage {storage} has not answered yet"
         return ""
 
-    def _state_of(self, storage: str) -> StorageSeen:
-        return self.storages.get(storage, StorageSeen())
+    def _state_of(self, storage: str) -> ObservedStorage:
+        return self.storages.get(storage, ObservedStorage())
 
     def _recorded(self, ids: Iterable[str]) -> Iterator[ReplicatedVolume]:
         """Yield the records of these volumes. Ids without a record are skipped."""
@@ -297,9 +297,9 @@ class ReplicatedRecords:
         """Queues the write of a record to a path. None deletes the record."""
         self._mark_changed = mark_changed
         """Is called with the name of each instance whose volumes have changed."""
-        self.now = Replicas()
+        self.snapshot = Replicas()
         """The present state. Each change makes a new snapshot, so a reader may keep the old one."""
-        self.unfit: dict[str, tuple[float, str]] = {}
+        self.unfit_agents: dict[str, tuple[float, str]] = {}
         """By agent id, when and why the agent last failed to attach a volume. It is not stored."""
         self._ids_by_instance: dict[str, dict[str, None]] = {}
         """By instance name, the ids of its used and its retired volumes, as an ordered set."""
@@ -309,28 +309,30 @@ class ReplicatedRecords:
     @property
     def volumes(self) -> Mapping[str, ReplicatedVolume]:
         """The records by volume id."""
-        return self.now.volumes
+        return self.snapshot.volumes
 
     def load(self, stored: Iterable[ReplicatedVolume]) -> None:
         """Put records into memory, without queueing writes."""
         for volume in stored:
-            self.now = replace(self.now, volumes=self.now.volumes.set(volume.id, volume))
+            self.snapshot = replace(
+                self.snapshot, volumes=self.snapshot.volumes.set(volume.id, volume)
+            )
             self._ids_by_instance.setdefault(volume.pod, {})[volume.id] = None
 
     def put(self, volume: ReplicatedVolume) -> None:
         """Store the record, unless it is unchanged."""
         if volume != self.volumes.get(volume.id):
             self.load([volume])
-            self._write(REPLICATED + volume.id, volume_to_json(volume))
+            self._write(REPLICATED_FOLDER + volume.id, volume_to_json(volume))
             self._mark_changed(volume.pod)
 
     def drop(self, volume_id: str) -> None:
         """Delete the record."""
         instance = self.volumes[volume_id].pod
-        self.now = replace(self.now, volumes=self.now.volumes.delete(volume_id))
-        self.note_trouble(volume_id, None)
+        self.snapshot = replace(self.snapshot, volumes=self.snapshot.volumes.delete(volume_id))
+        self.set_failure(volume_id, None)
         del self._ids_by_instance[instance][volume_id]
-        self._write(REPLICATED + volume_id, None)
+        self._write(REPLICATED_FOLDER + volume_id, None)
         self._mark_changed(instance)
 
     def retire(
@@ -341,20 +343,20 @@ class ReplicatedRecords:
         `pod` is the instance's record before the change. `finished` has its finished ONCE and
         FINISH tasks, in the form of `VolumeRetirement.done`.
         """
-        retirement = Left(
+        retirement = VolumeRetirement(
             reason=reason,
             at=0.0,
-            done={**pod.spared, **finished},
-            hook=pod.hook,
-            together=pod.replicated,
+            done={**pod.tasks_counted_as_done, **finished},
+            hook=pod.pending_hook,
+            together=pod.replicated_volume_ids,
             partial=is_half_restored(pod),
-            interim=pod.source is not None or pod.home is not None,
+            interim=pod.restore_source is not None or pod.address_before_restore is not None,
         )
-        for volume_id in pod.replicated:
+        for volume_id in pod.replicated_volume_ids:
             if volume_id not in kept_ids and volume_id in self.volumes:
                 self.put(replace(self.volumes[volume_id], left=retirement))
 
-    def configs(self) -> Iterator[str]:
+    def used_config_ids(self) -> Iterator[str]:
         """Yield the ids of the definitions under which tasks have worked on retired volumes."""
         for volume in self.volumes.values():
             if volume.left is not None and volume.left.done is not None:
@@ -375,34 +377,44 @@ class ReplicatedRecords:
 
     # -- observations, which are not stored -------------------------------------------------------
 
-    def note_storage(self, storage: str, state: StorageSeen) -> None:
+    def set_storage_state(self, storage: str, state: ObservedStorage) -> None:
         """Remember the observed state of a storage class."""
-        self.now = replace(self.now, storages=self.now.storages.set(storage, state))
+        self.snapshot = replace(self.snapshot, storages=self.snapshot.storages.set(storage, state))
 
-    def keep_storages(self, inspected: set[str]) -> None:
+    def forget_storages_except(self, inspected: set[str]) -> None:
         """Forget the state of each class that is not inspected, because it would grow stale."""
-        for storage in set(self.now.storages) - inspected:
-            self.now = replace(self.now, storages=self.now.storages.delete(storage))
+        for storage in set(self.snapshot.storages) - inspected:
+            self.snapshot = replace(self.snapshot, storages=self.snapshot.storages.delete(storage))
 
-    def unlist(self, volume_id: str) -> None:
+    def forget_image(self, volume_id: str) -> None:
         """Remove a destroyed volume from the images of all classes. Several may share its pool."""
-        for storage, state in self.now.storages.items():
+        for storage, state in self.snapshot.storages.items():
             if state.images and volume_id in state.images:
-                self.note_storage(storage, replace(state, images=state.images.delete(volume_id)))
+                self.set_storage_state(
+                    storage, replace(state, images=state.images.delete(volume_id))
+                )
 
-    def note_trouble(self, volume_id: str, failure: Trouble | None) -> None:
+    def set_failure(self, volume_id: str, failure: StorageFailure | None) -> None:
         """Remember that requests about a volume fail. None clears the failure."""
         if failure is not None:
-            self.now = replace(self.now, troubles=self.now.troubles.set(volume_id, failure))
-        elif volume_id in self.now.troubles:
-            self.now = replace(self.now, troubles=self.now.troubles.delete(volume_id))
+            self.snapshot = replace(
+                self.snapshot, failures=self.snapshot.failures.set(volume_id, failure)
+            )
+        elif volume_id in self.snapshot.failures:
+            self.snapshot = replace(
+                self.snapshot, failures=self.snapshot.failures.delete(volume_id)
+            )
 
 
-VOLUME = Codec(ReplicatedVolume)
+REPLICATED_VOLUME_CODEC = Codec(ReplicatedVolume)
 """Converts a `ReplicatedVolume` to JSON and back."""
 
 
 def volume_to_json(volume: ReplicatedVolume) -> dict[str, Any]:
     """Return the JSON to store: the fields, and the features that a reader must know."""
-    features = [FEATURE, encryption.FEATURE] if volume.encryption else [FEATURE]
-    return {**VOLUME.to_json(volume), REQUIRES: features}
+    features = (
+        [REPLICATED_FEATURE, encryption.ENCRYPTION_FEATURE]
+        if volume.encryption
+        else [REPLICATED_FEATURE]
+    )
+    return {**REPLICATED_VOLUME_CODEC.to_json(volume), REQUIRES: features}

@@ -119,7 +119,7 @@ class Port:
 
 
 @dataclass(frozen=True, slots=True)
-class Seen:
+class ExistingResources:
     """The part of a reservation that is known to exist, for example because it was offered."""
 
     cpus: float
@@ -130,9 +130,9 @@ class Seen:
     volumes: SortedSet[str]
     """The persistence ids of the volumes."""
 
-    def shared_with(self, other: "Seen") -> "Seen":
+    def intersection(self, other: "ExistingResources") -> "ExistingResources":
         """Return the resources that are in both."""
-        return Seen(
+        return ExistingResources(
             cpus=min(self.cpus, other.cpus),
             memory_mb=min(self.memory_mb, other.memory_mb),
             gpus=min(self.gpus, other.gpus),
@@ -165,7 +165,7 @@ class Reservation:
     confirmed: bool = False
     """Whether the volumes are known to exist on the agent, so that they may hold data."""
     gpus: float = 0.0
-    seen: Seen | None = None
+    seen: ExistingResources | None = None
     """While the reservation is being changed: the resources that existed before the change. None
     means that no change is open, so a confirmed reservation exists completely."""
     pre_reserved_role: str = ANY_ROLE
@@ -187,16 +187,16 @@ class Reservation:
         return self.new_key or self.relabelling or any(volume.new_key for volume in self.volumes)
 
     @property
-    def certain(self) -> Seen:
+    def surely_existing(self) -> ExistingResources:
         """The resources that surely exist, provided that the reservation is `confirmed`."""
-        recorded = Seen(
+        recorded = ExistingResources(
             cpus=self.cpus,
             memory_mb=self.memory_mb,
             gpus=self.gpus,
             ports=self.host_ports,
             volumes=frozenset(volume.id for volume in self.volumes),
         )
-        return recorded if self.seen is None else recorded.shared_with(self.seen)
+        return recorded if self.seen is None else recorded.intersection(self.seen)
 
     @property
     def is_encrypted(self) -> bool:
@@ -217,18 +217,18 @@ class Reservation:
         """Return the port numbers of the task with that name, by port name."""
         return {port.name: port.number for port in self.ports if port.task == task}
 
-    def bare(self, volume_ids: frozenset[str]) -> "Reservation":
+    def with_only_volumes_existing(self, volume_ids: frozenset[str]) -> "Reservation":
         """Return the record for the case that only these volumes are known to exist."""
-        only_volumes = Seen(
+        only_volumes = ExistingResources(
             cpus=0.0, memory_mb=0.0, gpus=0.0, ports=frozenset(), volumes=volume_ids
         )
         return replace(self, confirmed=True, seen=only_volumes)
 
-    def settled(self) -> "Reservation":
+    def with_all_existing(self) -> "Reservation":
         """Return the record for the case that all its resources are known to exist."""
         return replace(self, confirmed=True, seen=None)
 
-    def proven(self) -> "Reservation":
+    def after_launch(self) -> "Reservation":
         """Return the record after a launch on the reservation, which proves that its volumes exist.
 
         A launch does not prove the other resources. Mesos may have dropped a RESERVE of resources
@@ -239,5 +239,7 @@ class Reservation:
             return self if self.confirmed else replace(self, confirmed=True)
         seen = replace(self.seen, volumes=frozenset(volume.id for volume in self.volumes))
         with_volumes = replace(self, confirmed=True, seen=seen)
-        complete = with_volumes.settled()
-        return complete if with_volumes.certain == complete.certain else with_volumes
+        complete = with_volumes.with_all_existing()
+        return (
+            complete if with_volumes.surely_existing == complete.surely_existing else with_volumes
+        )

@@ -57,14 +57,14 @@ class Restores:
 
     waiting: dict[str, WaitingRestore] = field(default_factory=dict)
     """The restore commands that wait, by the backup id that the operator has typed."""
-    of_others: Mapping[str, BackupSource] = field(default_factory=dict)
+    needed_by_other_services: Mapping[str, BackupSource] = field(default_factory=dict)
     """The backups of this service from which other services are being restored. Each key names the
     receiver, as "INSTANCE of SERVICE"."""
-    sparing: dict[tuple[str, str], str] = field(default_factory=dict)
+    launches_without_removal: dict[tuple[str, str], str] = field(default_factory=dict)
     """By instance name and task name, the task id of the last launch without `keep` and `prune`."""
     results: Map[str, RestoreResult] = field(default_factory=Map)
     """The outcome of each instance's last restore, by instance name."""
 
-    def is_to_stop(self, name: str) -> bool:
+    def would_stop(self, name: str) -> bool:
         """Return whether a waiting restore command would stop the instance."""
         return any(name in restore.names for restore in self.waiting.values())

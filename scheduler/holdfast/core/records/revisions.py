@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from holdfast.codec import Codec
 
-REVISIONS = "revisions/"
+REVISIONS_FOLDER = "revisions/"
 """The folder of the `Revision` records in ZooKeeper."""
 
 
@@ -31,5 +31,5 @@ class Revision:
     by `service/recipe.py`. It is "" if they were too large to store."""
 
 
-REVISION = Codec(Revision)
+REVISION_CODEC = Codec(Revision)
 """Converts a `Revision` to JSON and back."""

@@ -18,7 +18,7 @@ SIZES_PATH = "sizes"
 
 
 @dataclass(frozen=True, slots=True)
-class OrderedSize:
+class SizeRequest:
     """A request for the minimum size of a volume."""
 
     size_mb: int
@@ -33,25 +33,25 @@ def size_key(owner: str, path: str) -> str:
     return f"{owner}/{path}"
 
 
-def order_of(sizes: Mapping[str, OrderedSize], name: str, path: str) -> OrderedSize | None:
+def size_request_for(sizes: Mapping[str, SizeRequest], name: str, path: str) -> SizeRequest | None:
     """Return the request that applies to a volume of the instance `name`; None if there is none."""
     return sizes.get(size_key(name, path)) or sizes.get(size_key(type_of(name), path))
 
 
-def ordered_size(sizes: Mapping[str, OrderedSize], name: str, path: str) -> int:
+def requested_size(sizes: Mapping[str, SizeRequest], name: str, path: str) -> int:
     """Return the size in MB that was requested for a volume of the instance; 0 if none was."""
-    request = order_of(sizes, name, path)
+    request = size_request_for(sizes, name, path)
     return request.size_mb if request else 0
 
 
-def as_ordered(spec: PodSpec, sizes: Mapping[str, OrderedSize], name: str) -> PodSpec:
+def with_requested_sizes(spec: PodSpec, sizes: Mapping[str, SizeRequest], name: str) -> PodSpec:
     """Return `spec` with local volumes at least as large as was requested for the instance."""
     return spec.at_least(
-        {volume.path: ordered_size(sizes, name, volume.path) for volume in spec.volumes}
+        {volume.path: requested_size(sizes, name, volume.path) for volume in spec.volumes}
     )
 
 
-def as_all_are(spec: PodSpec, sizes: Mapping[str, OrderedSize]) -> PodSpec:
+def with_sizes_of_all_instances(spec: PodSpec, sizes: Mapping[str, SizeRequest]) -> PodSpec:
     """Return `spec` with the volume sizes that were requested for every instance of its type.
 
     Definitions are compared in this form. The instances already have volumes of these sizes, so no
@@ -78,7 +78,7 @@ def _is_instance_key(key: str, pod_type: str, path: str) -> bool:
     return key_path == path and owner != pod_type and type_of(owner) == pod_type
 
 
-def sizes_to_json(sizes: Mapping[str, OrderedSize]) -> dict[str, Any]:
+def sizes_to_json(sizes: Mapping[str, SizeRequest]) -> dict[str, Any]:
     """Return the JSON to store. A request is `[size, time]`, or `[size, time, true]` to shrink."""
     data = {}
     for key, request in sizes.items():
@@ -88,9 +88,9 @@ def sizes_to_json(sizes: Mapping[str, OrderedSize]) -> dict[str, Any]:
     return data
 
 
-def sizes_from_json(data: Mapping[str, Any]) -> dict[str, OrderedSize]:
+def sizes_from_json(data: Mapping[str, Any]) -> dict[str, SizeRequest]:
     """Read the stored record. Raises TypeError or ValueError if the record is damaged."""
     return {
-        key: OrderedSize(int(size_mb), float(at), shrinks=bool(shrink_flag))
+        key: SizeRequest(int(size_mb), float(at), shrinks=bool(shrink_flag))
         for key, (size_mb, at, *shrink_flag) in data.items()
     }

@@ -21,7 +21,7 @@ MOST_LAUNCHES = 8
 
 
 @dataclass(frozen=True, slots=True)
-class WrongData:
+class StampMismatch:
     """The finding that a volume's directory is not the one that the records expect."""
 
     verdict: str
@@ -50,7 +50,7 @@ class StampRecord:
     several, because a launch may or may not have written the stamp."""
     reported: Generation | None = None
     """The newest generation that an executor has reported; None if none has."""
-    wrong: WrongData | None = None
+    wrong: StampMismatch | None = None
     """The mismatch that an executor has found; None if the directory is not known to be wrong."""
 
     def expected(self, path: str, volume_id: str) -> Expected:
@@ -69,7 +69,7 @@ class StampRecord:
             del launches[MOST_LAUNCHES // 2]
         return replace(self, launches=tuple(launches))
 
-    def knowing(self, launch: int) -> "StampRecord":
+    def with_launch_reached(self, launch: int) -> "StampRecord":
         """Return the record for a stamp that is known to have reached that launch.
 
         The earlier launches are dropped, because the stamp can no longer name them.
@@ -84,7 +84,7 @@ class StampRecord:
         """
         if self.reported is not None and generation <= self.reported:
             return self
-        return replace(self.knowing(generation.launch), reported=generation)
+        return replace(self.with_launch_reached(generation.launch), reported=generation)
 
 
 NO_STAMP = StampRecord()
@@ -111,7 +111,7 @@ def stamp_from_json(data: Mapping[str, Any]) -> StampRecord:
     )
 
 
-def _mismatch_to_json(mismatch: WrongData) -> dict[str, Any]:
+def _mismatch_to_json(mismatch: StampMismatch) -> dict[str, Any]:
     return {
         "verdict": mismatch.verdict,
         "since": mismatch.since,
@@ -123,8 +123,8 @@ def _mismatch_to_json(mismatch: WrongData) -> dict[str, Any]:
     }
 
 
-def _mismatch_from_json(data: Mapping[str, Any]) -> WrongData:
-    return WrongData(
+def _mismatch_from_json(data: Mapping[str, Any]) -> StampMismatch:
+    return StampMismatch(
         verdict=data["verdict"],
         since=data["since"],
         at=data["at"],

@@ -15,30 +15,31 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from holdfast.core.records.causes import CauseCode, has_code
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, PodSpec, ServiceSpec, TaskSpec
 
-RESTART = "restart"
-"""The value of `Task.run` in a task that an operator wants launched again when its step is due."""
+RESTART_RUN = "restart"
+"""The value of `Task.plan_run` in a task that an operator wants launched again when its step is
+due."""
 
 _LOST_STATES = frozenset({TaskState.DROPPED, TaskState.GONE, TaskState.GONE_BY_OPERATOR})
 """The states of a task that has ended through no fault of its own."""
 
 _LEAST_ADVANCED_FIRST = (
-    Status.ERROR,
-    Status.DELAYED,
-    Status.PENDING,
-    Status.PREPARED,
-    Status.STARTING,
-    Status.STARTED,
-    Status.COMPLETE,
+    PlanStatus.ERROR,
+    PlanStatus.DELAYED,
+    PlanStatus.PENDING,
+    PlanStatus.PREPARED,
+    PlanStatus.STARTING,
+    PlanStatus.STARTED,
+    PlanStatus.COMPLETE,
 )
 
 
-class SameConfig(Protocol):
+class ConfigComparison(Protocol):
     """A function that compares a definition with the wanted definition, for one pod type.
 
     Without `task`, it returns whether both ask for the same of the entire pod. With the name of a
@@ -49,10 +50,10 @@ class SameConfig(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class Aim:
+class StepAim:
     """The definition and the run under which a step's tasks must reach their goals."""
 
-    same_config: SameConfig
+    same_config: ConfigComparison
     """Compares another definition with the wanted one."""
     run: str = ""
     """The run of a custom plan; "" for the deploy plan, which has no runs."""
@@ -73,78 +74,80 @@ def any_plan_tasks(service: ServiceSpec, pod_type: str, index: int) -> frozenset
     return service.launched_in(pod_type, index).by_any_plan
 
 
-def at_goal(spec: TaskSpec, task: Task) -> bool:
+def is_at_goal(spec: TaskSpec, task: Task) -> bool:
     """Return whether the task is at its goal at this moment."""
     if spec.goal is Goal.RUNNING:
         return task.available
     return task.state is TaskState.FINISHED
 
 
-def is_done(spec: TaskSpec, task: Task | None, aim: Aim) -> bool:
+def is_done(spec: TaskSpec, task: Task | None, aim: StepAim) -> bool:
     """Return whether the task has reached its goal as `aim` asks, even if it has failed since."""
-    if task is None or task.reached is None:
+    if task is None or task.goal_reached_under is None:
         return False
-    if aim.run and task.run == aim.run:
+    if aim.run and task.plan_run == aim.run:
         return True  # the definition does not matter, because a run does not update instances
     # The task may have been launched with another definition since it reached its goal.
-    config_ids = (task.reached, task.config_id)
+    config_ids = (task.goal_reached_under, task.config_id)
     has_wanted_definition = all(aim.same_config(id_, spec.name) for id_ in config_ids)
     if aim.run:  # another plan or run has launched the task
         return spec.goal is Goal.RUNNING and aim.first_run and has_wanted_definition
     return has_wanted_definition
 
 
-def is_spared(spec: TaskSpec, pod: Pod, aim: Aim) -> bool:
+def is_done_without_launch(spec: TaskSpec, pod: Pod, aim: StepAim) -> bool:
     """Return whether the task counts as done for the deploy plan, without a record of its launch.
 
     For example, a task that initializes a volume counts as done on a volume that already has data.
     """
-    done_under = pod.spared.get(spec.name)
+    done_under = pod.tasks_counted_as_done.get(spec.name)
     return done_under is not None and not aim.run and aim.same_config(done_under, spec.name)
 
 
-def is_under_way(task: Task, aim: Aim) -> bool:
+def is_under_way(task: Task, aim: StepAim) -> bool:
     """Return whether the task was launched as `aim` asks, and may still reach its goal."""
     if aim.run:
-        is_wanted_launch = task.run == aim.run
+        is_wanted_launch = task.plan_run == aim.run
     else:
-        is_wanted_launch = task.run != RESTART and aim.same_config(task.config_id, task.name)
-    return task.live and task.stopping is None and is_wanted_launch
+        is_wanted_launch = task.plan_run != RESTART_RUN and aim.same_config(
+            task.config_id, task.name
+        )
+    return task.live and task.stop_cause is None and is_wanted_launch
 
 
-def is_delayed(task: Task, aim: Aim, now: float) -> bool:
+def is_delayed(task: Task, aim: StepAim, now: float) -> bool:
     """Return whether the task is in its backoff. With a changed definition it need not wait."""
-    return task.not_before > now and aim.same_config(task.config_id)
+    return task.backoff_ends_at > now and aim.same_config(task.config_id)
 
 
-def task_status(spec: TaskSpec, task: Task | None, aim: Aim, now: float) -> Status:
+def task_status(spec: TaskSpec, task: Task | None, aim: StepAim, now: float) -> PlanStatus:
     """Return the status of one task of a step. `task` is None if it was never launched."""
     if task is None:
-        return Status.PENDING
+        return PlanStatus.PENDING
     if is_done(spec, task, aim):
-        return Status.COMPLETE
+        return PlanStatus.COMPLETE
     if task.dead:
-        return Status.DELAYED if is_delayed(task, aim, now) else Status.PENDING
+        return PlanStatus.DELAYED if is_delayed(task, aim, now) else PlanStatus.PENDING
     if not is_under_way(task, aim):
-        return Status.PREPARED if task.live and task.stopping else Status.PENDING
+        return PlanStatus.PREPARED if task.live and task.stop_cause else PlanStatus.PENDING
     if task.state in (TaskState.STAGING, TaskState.STARTING):
-        return Status.STARTING
-    return Status.STARTED
+        return PlanStatus.STARTING
+    return PlanStatus.STARTED
 
 
-def least(statuses: Iterable[Status]) -> Status:
+def least_advanced(statuses: Iterable[PlanStatus]) -> PlanStatus:
     """Return the least advanced of the tasks' statuses, which is the status of their step."""
-    return min(statuses, key=_LEAST_ADVANCED_FIRST.index, default=Status.COMPLETE)
+    return min(statuses, key=_LEAST_ADVANCED_FIRST.index, default=PlanStatus.COMPLETE)
 
 
 def step_status(
     spec: PodSpec,
     pod: Pod | None,
     task_names: Collection[str],
-    aim: Aim,
+    aim: StepAim,
     deployed: Collection[str],
     now: float,
-) -> Status:
+) -> PlanStatus:
     """Return the status of a step of the deploy plan or of a custom plan.
 
     `pod` is None if the instance has no record yet. `deployed` names the tasks that were already
@@ -154,26 +157,26 @@ def step_status(
     if pod is not None and not aim.run and set(task_names).issubset(deployed):
         step_tasks = (task for task in pod.tasks if task.name in task_names)
         if all(_stays_deployed(pod, task, aim) for task in step_tasks):
-            return Status.COMPLETE
+            return PlanStatus.COMPLETE
     statuses = []
     for name in task_names:
         task_spec = spec.task(name)
-        if pod is not None and is_spared(task_spec, pod, aim):
-            statuses.append(Status.COMPLETE)
+        if pod is not None and is_done_without_launch(task_spec, pod, aim):
+            statuses.append(PlanStatus.COMPLETE)
         else:
             statuses.append(task_status(task_spec, pod.task(name) if pod else None, aim, now))
-    return least(statuses)
+    return least_advanced(statuses)
 
 
-def _stays_deployed(pod: Pod, task: Task, aim: Aim) -> bool:
+def _stays_deployed(pod: Pod, task: Task, aim: StepAim) -> bool:
     """Return whether a deployed task still counts as deployed under the wanted definition.
 
     Its last launch must have that definition. If an update has just taken the task back to that
     definition, the task must first stay ready again. A launch by a custom plan or for a replacement
     is no update.
     """
-    must_still_stay_ready = task.reached is None and task.proving is not None
-    if must_still_stay_ready and not task.run and pod.replaced is None:
+    must_still_stay_ready = task.goal_reached_under is None and task.min_ready_since is not None
+    if must_still_stay_ready and not task.plan_run and pod.predecessor is None:
         return False
     return aim.same_config(task.config_id, task.name)
 
@@ -183,7 +186,7 @@ def _stays_deployed(pod: Pod, task: Task, aim: Aim) -> bool:
 
 def is_down(task: Task) -> bool:
     """Return whether the task has ended, is being killed, or is on an unreachable agent."""
-    return task.dead or task.uncertain or task.stopping is not None
+    return task.dead or task.uncertain or task.stop_cause is not None
 
 
 def keeps_failing(spec: TaskSpec, task: Task) -> bool:
@@ -191,12 +194,12 @@ def keeps_failing(spec: TaskSpec, task: Task) -> bool:
 
     A task that was stopped on purpose, or was lost with its agent, has not failed.
     """
-    if not task.failures or task.stopping or task.uncertain or task.state in _LOST_STATES:
+    if not task.failure_count or task.stop_cause or task.uncertain or task.state in _LOST_STATES:
         return False
-    return not at_goal(spec, task)
+    return not is_at_goal(spec, task)
 
 
-def serves(spec: PodSpec, pod: Pod, planned: Container[str]) -> bool:
+def is_instance_serving(spec: PodSpec, pod: Pod, planned: Container[str]) -> bool:
     """Return whether a launched instance serves: all its essential servers run and are ready.
 
     If it has no essential server, all its servers count. `planned` names the tasks that any plan
@@ -208,7 +211,7 @@ def serves(spec: PodSpec, pod: Pod, planned: Container[str]) -> bool:
     return all(task.running for task in required)
 
 
-def unwell(
+def tasks_to_recover(
     spec: PodSpec, pod: Pod, planned: Container[str], forced: Container[str] = ()
 ) -> tuple[str, ...]:
     """Return the names of the tasks that must be recovered, or are being recovered.
@@ -222,7 +225,9 @@ def unwell(
     have_run = [
         (task_spec, task)
         for task_spec, task in _launched_servers(spec, pod, planned)
-        if task.reached is not None or task.run == RESTART or task.name in forced
+        if task.goal_reached_under is not None
+        or task.plan_run == RESTART_RUN
+        or task.name in forced
     ]
     unavailable = [(task_spec, task) for task_spec, task in have_run if not task.available]
     if any(task_spec.essential and is_down(task) for task_spec, task in unavailable):
@@ -243,22 +248,22 @@ def _launched_servers(
     return servers
 
 
-def recovery_status(pod: Pod, task_names: Iterable[str], now: float) -> Status:
+def recovery_status(pod: Pod, task_names: Iterable[str], now: float) -> PlanStatus:
     """Return the status of the step that recovers these tasks."""
-    return least(recovery_of(pod.task(name), now) for name in task_names)
+    return least_advanced(task_recovery_status(pod.task(name), now) for name in task_names)
 
 
-def recovery_of(task: Task | None, now: float) -> Status:
+def task_recovery_status(task: Task | None, now: float) -> PlanStatus:
     """Return the status of the recovery of one task. `task` is None if it has no record."""
     if task is None or task.uncertain:
-        return Status.PENDING
+        return PlanStatus.PENDING
     if task.dead:
-        return Status.DELAYED if task.not_before > now else Status.PENDING
-    if task.stopping:
-        return Status.PREPARED
+        return PlanStatus.DELAYED if task.backoff_ends_at > now else PlanStatus.PENDING
+    if task.stop_cause:
+        return PlanStatus.PREPARED
     if task.state is TaskState.RUNNING:
-        return Status.COMPLETE if task.available else Status.STARTED
-    return Status.STARTING
+        return PlanStatus.COMPLETE if task.available else PlanStatus.STARTED
+    return PlanStatus.STARTING
 
 
 # -- steps of backup plans ------------------------------------------------------------------------
@@ -268,7 +273,7 @@ def is_stopped_for_backup(pod: Pod | None) -> bool:
     """Return whether the instance is stopped, or is stopping, until its volumes are backed up."""
     if pod is None:
         return False
-    stopped = [task for task in pod.tasks if has_code(task.stopping, CauseCode.FOR_BACKUP)]
+    stopped = [task for task in pod.tasks if has_code(task.stop_cause, CauseCode.FOR_BACKUP)]
     if not stopped:
         return False
     if not all(task.dead for task in stopped):
@@ -276,16 +281,16 @@ def is_stopped_for_backup(pod: Pod | None) -> bool:
     # A ONCE or FINISH task is not launched again, so it keeps the reason after the backup. The stop
     # is over as soon as any task was launched later, other than by a run such as the backup itself.
     last_end = max(task.since for task in stopped)
-    return not any(task.launched > last_end and not task.run for task in pod.tasks)
+    return not any(task.launched_at > last_end and not task.plan_run for task in pod.tasks)
 
 
-def turn_status(spec: PodSpec, pod: Pod, task_name: str, run: str) -> Status:
+def turn_status(spec: PodSpec, pod: Pod, task_name: str, run: str) -> PlanStatus:
     """Return the status of a backup task whose instance has its turn in `run`, like `PLAN/3`."""
     task = pod.task(task_name)
-    if task is not None and task.run == run and not task.dead:
+    if task is not None and task.plan_run == run and not task.dead:
         is_starting = task.state in (TaskState.STAGING, TaskState.STARTING)
-        return Status.STARTING if is_starting else Status.STARTED
+        return PlanStatus.STARTING if is_starting else PlanStatus.STARTED
     plan = run.rpartition("/")[0]
     if spec.stops_for(plan) and is_stopped_for_backup(pod):
-        return Status.PREPARED
-    return Status.PENDING
+        return PlanStatus.PREPARED
+    return PlanStatus.PENDING

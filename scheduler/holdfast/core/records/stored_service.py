@@ -12,12 +12,12 @@ from holdfast.core.records.adoption import Adoption
 from holdfast.core.records.moves import Move
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired
 from holdfast.core.records.replicated import Replicas
-from holdfast.core.records.sizes import OrderedSize
+from holdfast.core.records.sizes import SizeRequest
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.service.model import ServiceSpec
 
 
-class Records(Protocol):
+class InstanceRecords(Protocol):
     """The pod instances of a service, and their definitions, which are versions of svc.yml."""
 
     @property
@@ -37,15 +37,15 @@ class Records(Protocol):
         """The reservations that instances have left, and whose volumes are kept, by id."""
 
 
-class StoredService(Records, Protocol):
+class StoredService(InstanceRecords, Protocol):
     """The instances and definitions of a service, with the other records that many rules read."""
 
     @property
-    def deployed(self) -> str | None:
+    def deployed_config_id(self) -> str | None:
         """The config id of the last complete deployment of the service; None before the first."""
 
     @property
-    def sizes(self) -> Mapping[str, OrderedSize]:
+    def sizes(self) -> Mapping[str, SizeRequest]:
         """The minimum sizes that were requested for volumes beyond svc.yml, by `size_key`."""
 
     @property
@@ -57,7 +57,7 @@ class StoredService(Records, Protocol):
         """The progress of the uninstall; None if the service is not being uninstalled."""
 
     @property
-    def intents(self) -> Mapping[str, DestroyIntent]:
+    def destroy_intents(self) -> Mapping[str, DestroyIntent]:
         """The permissions to destroy volumes, by volume id."""
 
     @property

@@ -17,7 +17,7 @@ from holdfast.core.records.causes import NO_MESSAGE, Cause
 from holdfast.core.records.failures import LastFailure
 from holdfast.mesos.messages import TaskState
 
-DEAD = frozenset(
+DEAD_STATES = frozenset(
     {
         TaskState.FINISHED,
         TaskState.FAILED,
@@ -30,16 +30,16 @@ DEAD = frozenset(
 )
 """The states of a task that does not run, and never will again."""
 
-UNCERTAIN = frozenset({TaskState.UNREACHABLE, TaskState.LOST, TaskState.UNKNOWN})
+UNCERTAIN_STATES = frozenset({TaskState.UNREACHABLE, TaskState.LOST, TaskState.UNKNOWN})
 """The states of a task that may still run on an agent which the master cannot reach. See Mesos'
 guide to highly available frameworks."""
 
-NEVER_STARTED = frozenset({TaskState.DROPPED, TaskState.ERROR})
+NEVER_STARTED_STATES = frozenset({TaskState.DROPPED, TaskState.ERROR})
 """The states of a task that was refused before any of its code ran."""
 
 
 @dataclass(frozen=True, slots=True)
-class Certified:
+class TaskCertificates:
     """The facts about the TLS certificates that a task was launched with."""
 
     ends: float
@@ -48,7 +48,7 @@ class Certified:
     """The id of the authority that has signed them."""
 
 
-class Mount(StrEnum):
+class MountState(StrEnum):
     """The state of a task's container, which keeps external volumes mounted while it exists.
 
     A terminal status update alone does not prove that the container is gone.
@@ -81,32 +81,32 @@ class Task:
     """The explanation of the task's state, especially of how the task has ended."""
     since: float = 0.0
     """When the task entered its state."""
-    launched: float = 0.0
+    launched_at: float = 0.0
     """When the task was launched."""
-    reached: str | None = None
+    goal_reached_under: str | None = None
     """The config id under which the task last reached its goal; None if it has not."""
-    run: str = ""
+    plan_run: str = ""
     """The run of a plan that has launched the task, such as `backup-daily/3`. It is "" for a launch
     by the deploy plan or by recovery."""
-    stopping: Cause | None = None
+    stop_cause: Cause | None = None
     """Why the scheduler kills the task; None if it does not. It stays after the task has ended."""
-    failures: int = 0
+    failure_count: int = 0
     """The number of launches in a row that have ended badly."""
-    not_before: float = 0.0
+    backoff_ends_at: float = 0.0
     """The earliest time of the next launch, which is the end of the backoff after a failure."""
     ip: str | None = None
     """The IP address of the task's container, if the container has its own."""
     paused: bool = False
     """Whether the task was launched only to sleep, because an operator has paused it."""
-    certified: Certified | None = None
+    certificates: TaskCertificates | None = None
     """The certificates that the task was given, if any."""
-    proving: float | None = None
+    min_ready_since: float | None = None
     """The start of the period (`min-ready-secs`) in which the task must stay ready before it counts
     as available. It is None once the period is over and the health check passes. It is also None
     in a first installation, which does not wait."""
     last_status: str = ""
     """The other details of the status update with which the task entered its state, as JSON."""
-    failed: LastFailure | None = None
+    last_failure: LastFailure | None = None
     """The task's last failure, in this launch or in an earlier one."""
     fenced: tuple[str, ...] = ()
     """The external volumes that svc.yml declared as fenced while the task ran. The driver of a
@@ -114,36 +114,36 @@ class Task:
     confirmed_stopped: bool = False
     """Whether an operator has confirmed that the unreachable task has stopped, or that its external
     volumes are unmounted."""
-    mount: Mount | None = None
+    mount_state: MountState | None = None
     """The state of the container. For a task that has ended, None means that nothing remains to
     wait for."""
 
     @property
     def unmounting(self) -> bool:
         """Whether the task has ended, and proof may still come that its container is gone."""
-        return self.mount in (Mount.HELD, Mount.OVERDUE)
+        return self.mount_state in (MountState.HELD, MountState.OVERDUE)
 
     @property
     def dead(self) -> bool:
         """Whether the task does not run, and never will again."""
-        return self.state in DEAD
+        return self.state in DEAD_STATES
 
     @property
     def uncertain(self) -> bool:
         """Whether the task may still run on an agent that the master cannot reach."""
-        return self.state in UNCERTAIN
+        return self.state in UNCERTAIN_STATES
 
     @property
     def live(self) -> bool:
         """Whether the task runs or is about to, as far as the scheduler knows."""
-        return self.state not in DEAD and self.state not in UNCERTAIN
+        return self.state not in DEAD_STATES and self.state not in UNCERTAIN_STATES
 
     @property
     def running(self) -> bool:
         """Whether the task runs, is ready, and is not being killed."""
-        return self.state is TaskState.RUNNING and self.ready and self.stopping is None
+        return self.state is TaskState.RUNNING and self.ready and self.stop_cause is None
 
     @property
     def available(self) -> bool:
         """Whether the task is `running`, and has been ready for long enough."""
-        return self.running and self.proving is None
+        return self.running and self.min_ready_since is None

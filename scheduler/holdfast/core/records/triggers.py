@@ -14,10 +14,10 @@ from enum import StrEnum
 from typing import Any
 
 from holdfast.codec import Codec
-from holdfast.core.records.runs import Suspension
+from holdfast.core.records.backup_runs import Suspension
 from holdfast.releases import REQUIRES
 
-TRIGGERS = "triggers/"
+TRIGGERS_FOLDER = "triggers/"
 """The folder of the `TriggerRecord`s in ZooKeeper. Each record is named after its plan."""
 
 
@@ -100,15 +100,15 @@ class TriggerRecord:
     """When that change was first seen."""
 
     @property
-    def open(self) -> PlanRun | None:
+    def open_run(self) -> PlanRun | None:
         """The run that is under way or paused; None if there is none."""
         return self.run if self.run is not None and self.run.state is RunState.OPEN else None
 
 
-TRIGGER_RECORD = Codec(TriggerRecord)
+TRIGGER_RECORD_CODEC = Codec(TriggerRecord)
 """Converts a `TriggerRecord` to JSON and back."""
 
 
 def triggers_to_json(record: TriggerRecord) -> dict[str, Any]:
     """Return the JSON to store. A release without the feature `plan-triggers` refuses it."""
-    return {**TRIGGER_RECORD.to_json(record), REQUIRES: ["plan-triggers"]}
+    return {**TRIGGER_RECORD_CODEC.to_json(record), REQUIRES: ["plan-triggers"]}

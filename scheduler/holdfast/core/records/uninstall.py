@@ -19,11 +19,11 @@ from holdfast.state.store import LAST_RECORD
 UNINSTALLING_PATH = LAST_RECORD
 """The path of the `Uninstalling` record. The store deletes this path last when it wipes records."""
 
-HOLDINGS = "uninstall/"
+HELD_RESERVATIONS_FOLDER = "uninstall/"
 """The folder of the `HeldReservation` records."""
 
 
-class Forgotten(NamedTuple):
+class ForgottenReservation(NamedTuple):
     """A reservation that an operator has let the uninstall skip. It is stored as a list.
 
     Its machine still has the reservation, including the data.
@@ -38,7 +38,7 @@ class Forgotten(NamedTuple):
     """When the operator gave the reservation up."""
 
 
-class Left(NamedTuple):
+class UntouchedResource(NamedTuple):
     """A resource that the uninstall has not touched. It is stored as a list.
 
     The resource is reserved for the service, but no record explained it.
@@ -65,9 +65,9 @@ class Uninstalling:
     """Whether the service holds nothing any more, so that only its removal remains."""
     done: Annotated[bool, Field(exclude=True)] = False
     """Whether the records are wiped. This field is never stored, because no record remains."""
-    forgotten: tuple[Forgotten, ...] = ()
+    forgotten: tuple[ForgottenReservation, ...] = ()
     """The reservations that an operator has let the uninstall skip."""
-    left: tuple[Left, ...] = ()
+    left: tuple[UntouchedResource, ...] = ()
     """The unexplained resources that remain in the cluster."""
 
 
@@ -86,8 +86,8 @@ class HeldReservation:
     """The ids of its resources."""
 
 
-UNINSTALLING = Codec(Uninstalling)
+UNINSTALLING_CODEC = Codec(Uninstalling)
 """Converts an `Uninstalling` to JSON and back."""
 
-HOLDING = Codec(HeldReservation)
+HELD_RESERVATION_CODEC = Codec(HeldReservation)
 """Converts a `HeldReservation` to JSON and back."""

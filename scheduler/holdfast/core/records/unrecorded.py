@@ -38,13 +38,13 @@ from math import inf
 from typing import NamedTuple
 
 from holdfast.core.effects import Log
-from holdfast.core.records.task_records import DEAD, UNCERTAIN
+from holdfast.core.records.task_records import DEAD_STATES, UNCERTAIN_STATES
 from holdfast.mesos.messages import TaskStatus
 
-ROLL_CALL = "roll-call"
+SENTINEL_SUFFIX = "roll-call"
 """The end of the sentinel's task id. The id begins with the service's prefix and `__`."""
 
-NOWHERE = "nowhere"
+MADE_UP_AGENT_ID = "nowhere"
 """The made-up agent id that the scheduler gives when it asks for a made-up task."""
 
 OFFERS_SECONDS = 1.0
@@ -59,7 +59,7 @@ RELEASE_SECONDS = 15.0
 MOST_REMEMBERED_IDS = 2000
 """The largest number of ids that `latest_ids` keeps."""
 
-WAY_BACK = (
+OUTDATED_RECORDS_ADVICE = (
     "restore newer records, or rebuild them from Mesos: start the scheduler with `--rebuild"
     " SERVICE` and an unused path in `--zookeeper`"
 )
@@ -74,14 +74,14 @@ class _EndedTask(NamedTuple):
     """When the scheduler received the terminal status."""
 
 
-class Unrecorded:
+class UnrecordedSearch:
     """The state of one service's search, and the unrecorded tasks that were found.
 
     It is not stored. Unrecorded volumes are not kept here, because each offer shows them again.
     All times are in seconds since the epoch.
     """
 
-    def __init__(self, begun: bool) -> None:
+    def __init__(self, framework_existed: bool) -> None:
         """Begin the search. The argument says whether the framework existed before this process.
 
         A new framework can have no unrecorded tasks or volumes, so its launches need not wait.
@@ -90,16 +90,16 @@ class Unrecorded:
         """The agent id of each running task that no record has, by task id."""
         self._ended_tasks: dict[str, _EndedTask] = {}
         """The unrecorded tasks that have ended recently, by task id."""
-        self._has_found = False
+        self._found_unrecorded = False
         """Whether this process has ever seen a task or a reservation that no record has."""
 
-        self._told = not begun
+        self._reconciliation_complete = not framework_existed
         """Whether the master has answered about the sentinel, and so has reported all tasks."""
         self._reconciliation_attempt = 0
         """The number of times that the reconciliation was restarted."""
 
         # The wait that delays launches. It only begins while the reconciliation is incomplete.
-        self._offered_at = 0.0
+        self._first_offers_due = 0.0
         """When the agents have had the time to make their first offers."""
         self._awaiting_first_offers = False
         """Whether that time is still to come, or offers from before it may still be unread."""
@@ -111,54 +111,54 @@ class Unrecorded:
         # The same wait after every subscription. It only decides `can_confirm_records`.
         self._subscription_offers_due = inf
         """When the agents have had the time to make offers after the last subscription."""
-        self._has_checked = False
+        self._subscription_offers_seen = False
         """Whether the first offers after the last subscription were processed."""
 
     # -- events -----------------------------------------------------------------------------------
 
-    def proven_current(self, now: float) -> None:
+    def on_records_proven_current(self, now: float) -> None:
         """Register that `handover.py` has found the records current at this process's takeover."""
         self._proven_until = now + PROOF_SECONDS
 
-    def subscribed(self, now: float) -> None:
+    def on_subscribed(self, now: float) -> None:
         """Begin to wait for the first offers of a new subscription."""
         self._subscription_offers_due = now + OFFERS_SECONDS
-        self._has_checked = False
-        if not self._told:
-            self._offered_at = self._subscription_offers_due
+        self._subscription_offers_seen = False
+        if not self._reconciliation_complete:
+            self._first_offers_due = self._subscription_offers_due
             self._awaiting_first_offers = True
             self._records_proven_current = now < self._proven_until
 
-    def ask_anew(self) -> None:
+    def renew_sentinel(self) -> None:
         """Choose a new sentinel, because the reconciliation call or its answers may be lost.
 
         An answer about the previous sentinel then proves nothing.
         """
         self._reconciliation_attempt += 1
 
-    def read_all(self, now: float) -> None:
+    def on_backlog_empty(self, now: float) -> None:
         """Register that no event of the master is unread, so all offers until `now` were seen."""
-        if now >= self._offered_at:
+        if now >= self._first_offers_due:
             self._awaiting_first_offers = False
         if now >= self._subscription_offers_due:
-            self._has_checked = True
+            self._subscription_offers_seen = True
 
-    def found_reservation(self) -> None:
+    def on_unrecorded_reservation(self) -> None:
         """Register that an offer has a volume, or another reservation, that no record has."""
-        self._has_found = True
+        self._found_unrecorded = True
 
-    def heard(self, status: TaskStatus, now: float) -> Iterator[Log]:
+    def on_status_update(self, status: TaskStatus, now: float) -> Iterator[Log]:
         """Process the status of a task that no record has, and yield the lines to log.
 
         This is a generator, so the state only changes when the caller consumes it. The caller kills
         running tasks that were dropped from the records on purpose, and does not pass them here.
         """
         task_id = status.task_id
-        if task_id.endswith(f"__{ROLL_CALL}"):
-            is_current_sentinel = task_id.endswith(f"__{self.roll_call}")
+        if task_id.endswith(f"__{SENTINEL_SUFFIX}"):
+            is_current_sentinel = task_id.endswith(f"__{self.sentinel_name}")
             if is_current_sentinel:
-                self._told = True
-        elif runs(status):
+                self._reconciliation_complete = True
+        elif is_live_status(status):
             if task_id not in self.tasks:
                 text = (
                     f"{task_id} runs on agent {status.agent_id}, but no record knows it: the"
@@ -166,36 +166,36 @@ class Unrecorded:
                 )
                 yield Log(text, warning=True)
             self.tasks[task_id] = status.agent_id or ""
-            self._has_found = True
-        elif status.state in DEAD and task_id in self.tasks:
+            self._found_unrecorded = True
+        elif status.state in DEAD_STATES and task_id in self.tasks:
             self._ended_tasks[task_id] = _EndedTask(self.tasks.pop(task_id), now)
             yield Log(f"{task_id}, which no record knew, has ended")
 
     # -- the progress of the search ---------------------------------------------------------------
 
     @property
-    def asks(self) -> bool:
+    def awaits_reconciliation(self) -> bool:
         """Whether the master has yet to report all tasks."""
-        return not self._told
+        return not self._reconciliation_complete
 
     @property
-    def roll_call(self) -> str:
+    def sentinel_name(self) -> str:
         """The id of the present sentinel, without the service's prefix."""
         if self._reconciliation_attempt:
-            return f"{self._reconciliation_attempt}__{ROLL_CALL}"
-        return ROLL_CALL
+            return f"{self._reconciliation_attempt}__{SENTINEL_SUFFIX}"
+        return SENTINEL_SUFFIX
 
-    def settled(self, now: float) -> bool:
+    def is_search_complete(self, now: float) -> bool:
         """Return whether Mesos has had the chance to show all unrecorded tasks and volumes.
 
         A standby with proof that its records are current need not wait for the offers, unless it
         has found an unrecorded task or reservation.
         """
-        if not self._told:
+        if not self._reconciliation_complete:
             return False
-        if now >= self._offered_at and not self._awaiting_first_offers:
+        if now >= self._first_offers_due and not self._awaiting_first_offers:
             return True
-        return self._records_proven_current and not self._has_found
+        return self._records_proven_current and not self._found_unrecorded
 
     def may_start(self, joins_executor: Iterable[bool], now: float) -> bool:
         """Return whether all the pending launches may begin.
@@ -203,9 +203,9 @@ class Unrecorded:
         `joins_executor` says for each launch whether it only adds tasks to a running executor. Such
         a launch waits for the reconciliation, but not for the first offers.
         """
-        if self.settled(now):
+        if self.is_search_complete(now):
             return True
-        return all(joins and self._told for joins in joins_executor)
+        return all(joins and self._reconciliation_complete for joins in joins_executor)
 
     @property
     def wakes_at(self) -> float:
@@ -213,20 +213,24 @@ class Unrecorded:
 
         No event marks that moment, so the caller must schedule a step for it.
         """
-        return self._offered_at if self._awaiting_first_offers else inf
+        return self._first_offers_due if self._awaiting_first_offers else inf
 
     @property
-    def confirms(self) -> bool:
+    def can_confirm_records(self) -> bool:
         """Whether this process has finished the search itself, and has found nothing unrecorded.
 
         Only then may it confirm its records to a standby. Findings are not stored, so after a
         finding the next leader must search for itself.
         """
-        return self._told and self._has_checked and not self._has_found
+        return (
+            self._reconciliation_complete
+            and self._subscription_offers_seen
+            and not self._found_unrecorded
+        )
 
     # -- findings ---------------------------------------------------------------------------------
 
-    def instance(self, name: str, task_prefix: str) -> str | None:
+    def running_task_of(self, name: str, task_prefix: str) -> str | None:
         """Return the id of a running, unrecorded task of the instance `name`; None if it has none.
 
         `task_prefix` is the beginning of all task ids of the service.
@@ -234,7 +238,7 @@ class Unrecorded:
         instance_prefix = f"{task_prefix}{name}-"
         return next((id_ for id_ in self.tasks if id_.startswith(instance_prefix)), None)
 
-    def releasing(self, name: str, task_prefix: str, now: float) -> str | None:
+    def agent_of_ended_task(self, name: str, task_prefix: str, now: float) -> str | None:
         """Return the id of an agent on which an unrecorded task of the instance has just ended.
 
         That agent may yet offer the task's volumes. Return None if there is no such agent. This
@@ -248,20 +252,21 @@ class Unrecorded:
         return None
 
     @property
-    def notes(self) -> tuple[str, ...]:
+    def warnings(self) -> tuple[str, ...]:
         """The warning for operators about running, unrecorded tasks; empty if there are none."""
-        return (outdated_words(self.tasks),) if self.tasks else ()
+        return (outdated_records_message(self.tasks),) if self.tasks else ()
 
 
-def outdated_words(task_ids: Iterable[str]) -> str:
+def outdated_records_message(task_ids: Iterable[str]) -> str:
     """Return the message for operators that no record has these running tasks."""
     return (
         f"the records are older than these running tasks: {', '.join(sorted(task_ids))}. They"
-        f" keep running, and `holdfast orphans` lists them. To keep their data, {WAY_BACK}"
+        " keep running, and `holdfast orphans` lists them. To keep their data,"
+        f" {OUTDATED_RECORDS_ADVICE}"
     )
 
 
-def newest(ids: Iterable[str]) -> dict[str, None]:
+def latest_ids(ids: Iterable[str]) -> dict[str, None]:
     """Return the last `MOST_REMEMBERED_IDS` distinct ids, as a set that keeps their order.
 
     This limits lists that would otherwise grow forever, such as the ids that were dropped from the
@@ -271,6 +276,6 @@ def newest(ids: Iterable[str]) -> dict[str, None]:
     return dict.fromkeys(distinct_ids[-MOST_REMEMBERED_IDS:])
 
 
-def runs(status: TaskStatus) -> bool:
+def is_live_status(status: TaskStatus) -> bool:
     """Return whether the status says that the task runs, or is about to."""
-    return status.state not in DEAD and status.state not in UNCERTAIN
+    return status.state not in DEAD_STATES and status.state not in UNCERTAIN_STATES

@@ -22,42 +22,46 @@ from math import inf
 from typing import NamedTuple
 
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.disruption.outage import members
+from holdfast.core.disruption.outage import with_present_members
 from holdfast.core.instances.activity import activities
-from holdfast.core.instances.activity_table import NEW_DATA
-from holdfast.core.instances.copies import has_copy, only_copy
-from holdfast.core.offers.duplicates import Duplicates
+from holdfast.core.instances.activity_table import NEW_DATA_ACTIVITIES
+from holdfast.core.instances.copies import has_copy, why_may_be_only_copy
+from holdfast.core.offers.duplicates import DuplicateTracker
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.outbox import Outbox
-from holdfast.core.pacing import SLICE, Alarms, take
-from holdfast.core.plans.claims import recovery_pause
+from holdfast.core.pacing import SLICE, Alarms, take_first
 from holdfast.core.plans.derive import DEPLOY, RECOVERY
+from holdfast.core.plans.jobs import why_recovery_waits
+from holdfast.core.records.external_writers import (
+    blocked_start_message,
+    has_external_volumes,
+    instances_blocked_by_writers,
+)
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.overrides import PlanOverrides, awaits_operator
+from holdfast.core.records.overrides import PlanOverrides, is_held_after_rebuild
 from holdfast.core.records.replacements import ReplacementHistory
-from holdfast.core.records.writers import has_external_volumes, waiting_instances, what_to_do
 from holdfast.core.recovery.decision import (
-    Choice,
+    RecoveryChoice,
     RecoveryDecision,
     RecoveryInputs,
-    lost_majority,
+    decide_recovery,
     needs_operator,
-    verdict,
+    why_replacement_cannot_join,
 )
 from holdfast.core.recovery.decision_map import RecoveryDecisions
-from holdfast.core.recovery.disaster import disaster
+from holdfast.core.recovery.disaster import describe_disaster
 from holdfast.core.recovery.failure import (
-    Failure,
     FailureCause,
+    InstanceFailure,
+    adjusted_for_maintenance,
     failure_of,
-    serviced,
     window_states,
 )
 from holdfast.core.recovery.stranded import stranded_instances
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
 
-FEW = 20
+FEW_FAILURES = 20
 """Up to this many failures, each change causes a survey.
 
 With more failures, a survey is due after (failures / this number) changes.
@@ -81,7 +85,7 @@ class _SurveyTriggers(NamedTuple):
     """The maintenance windows, and whether each has begun or ended."""
     storage_usable_since: Mapping[str, float]
     """For each failed instance with replicated volumes, since when the storage answers."""
-    stranded: Mapping[str, Failure]
+    stranded: Mapping[str, InstanceFailure]
     """The instances with replicated volumes whose agent is lost, though no task shows that."""
     unavailable_agents: frozenset[str]
     """The agents in maintenance, and those about which Mesos is silent. Their instances do not
@@ -93,7 +97,7 @@ class _SurveyTriggers(NamedTuple):
     decided."""
 
 
-class Assessment:
+class RecoveryAssessment:
     """The failures of one service, and the decisions about them. Instances are given by name."""
 
     def __init__(
@@ -102,7 +106,7 @@ class Assessment:
         outbox: Outbox,
         gate: Gate,
         unreachable: UnreachableAgents,
-        duplicates: Duplicates,
+        duplicates: DuplicateTracker,
     ) -> None:
         self._ledger = ledger
         """The records of the service."""
@@ -115,19 +119,19 @@ class Assessment:
         self._duplicates = duplicates
         """Knows the volumes that a second host offers, for example a clone of a machine."""
 
-        self.verdicts = RecoveryDecisions()
+        self.decisions = RecoveryDecisions()
         """The decision for each instance that has failed or cannot start."""
         self.disaster: str | None = None
         """A description of the present disaster; None if there is none."""
         self.delayed_replacements: set[str] = set()
         """The instances that an operator wants replaced at a later time, unless they come back."""
-        self.gives_way = False
+        self.yields_to_starts = False
         """Whether plans have starts to decide, so that a step should review fewer decisions."""
 
         # Kept up to date with each changed record.
         self._changes = ledger.changes.follow()
         """The instances whose changes have not been processed yet. The ledger adds them."""
-        self._failures: dict[str, Failure] = {}
+        self._failures: dict[str, InstanceFailure] = {}
         """The failures that the states of the tasks show, by instance."""
         self._being_replaced: dict[str, set[str]] = {}
         """By pod type, the instances that have new volumes and have not got their data yet."""
@@ -138,7 +142,7 @@ class Assessment:
         """Whether svc.yml or the records have any replicated volume."""
 
         # Set by a survey.
-        self._lost: Mapping[str, Failure] = {}
+        self._stranded: Mapping[str, InstanceFailure] = {}
         """The `stranded` of the triggers."""
         self._storage_usable_since: Mapping[str, float] = {}
         """The `storage_usable_since` of the triggers."""
@@ -168,30 +172,30 @@ class Assessment:
 
     @property
     def _has_few_failures(self) -> bool:
-        return max(len(self._failures), len(self.verdicts)) <= FEW
+        return max(len(self._failures), len(self.decisions)) <= FEW_FAILURES
 
-    def prepare(self) -> None:
+    def catch_up(self) -> None:
         """Process a slice of the changed records, and queue the instances for a later decision.
 
         The core calls this while it catches up with many changes, and may not decide anything yet.
         """
         self._review_queue.update(dict.fromkeys(self._process_changes(4 * SLICE)))
 
-    def renew(self, now: float, whole: bool = False) -> None:
+    def update(self, now: float, decide_all: bool = False) -> None:
         """Process all changed records, and make the decisions again that they concern.
 
         With many failures, some decisions are left for later steps, unless `decide_all` is set.
         """
         changed_instances = self._process_changes(len(self._changes))
-        decides_everything = whole or self._has_few_failures
+        decides_everything = decide_all or self._has_few_failures
         triggers = self._survey_triggers(decides_everything, now)
         if self._needs_survey(triggers, decides_everything, now):
-            self._lost = triggers.stranded
+            self._stranded = triggers.stranded
             self._storage_usable_since = triggers.storage_usable_since
             self._survey(now)
             # The survey may have changed the history itself. That needs no further survey.
-            self._triggers_at_survey = triggers._replace(history=self._ledger.history)
-        elif not changed_instances and not self._review_queue and not whole:
+            self._triggers_at_survey = triggers._replace(history=self._ledger.replacement_history)
+        elif not changed_instances and not self._review_queue and not decide_all:
             return
         if decides_everything:
             self._decide_everything(now)
@@ -200,8 +204,8 @@ class Assessment:
 
     def past_deadline(self, now: float) -> list[str]:
         """Return the instances whose deadline has come, in the order of `decisions`."""
-        self._past_deadline.update(self._deadlines.due(now))
-        return sorted(self._past_deadline, key=self.verdicts.position_of)
+        self._past_deadline.update(self._deadlines.take_due(now))
+        return sorted(self._past_deadline, key=self.decisions.position_of)
 
     def fresh_decision(self, instance: str, now: float) -> RecoveryDecision | None:
         """Return the decision by all present facts; None if the instance no longer needs one.
@@ -215,23 +219,25 @@ class Assessment:
             if self._changes_since_survey and not is_marked_gone:
                 self._survey(now)
             self._decide((instance,), now)
-        return self.verdicts.get(instance)
+        return self.decisions.get(instance)
 
     # -- changed records --------------------------------------------------------------------------
 
     def _process_changes(self, limit: int) -> list[str]:
         """Process up to `limit` changed instances. Return those that have or need a decision."""
-        instances = take(self._changes, limit)
+        instances = take_first(self._changes, limit)
         self._changes_since_survey += len(instances)
         for instance in instances:
             self._classify(instance)
-        return [name for name in instances if name in self._failures or name in self.verdicts]
+        return [name for name in instances if name in self._failures or name in self.decisions]
 
     def _classify(self, instance: str) -> None:
         """Put the instance into exactly those collections that fit its record."""
         ledger = self._ledger
         pod = ledger.pods.get(instance)
-        if pod is None or ledger.rank(instance) is None:  # no record, or no longer in svc.yml
+        if (
+            pod is None or ledger.position_if_wanted(instance) is None
+        ):  # no record, or no longer in svc.yml
             self.delayed_replacements.discard(instance)
             self._failures.pop(instance, None)
             self._being_replaced.get(type_of(instance), set()).discard(instance)
@@ -251,7 +257,9 @@ class Assessment:
         else:
             self._failures.pop(instance, None)
 
-        if activities(ledger, instance, NEW_DATA):  # a replacement or a restore is under way
+        if activities(
+            ledger, instance, NEW_DATA_ACTIVITIES
+        ):  # a replacement or a restore is under way
             self._being_replaced.setdefault(pod.type, set()).add(instance)
         else:
             self._being_replaced.get(pod.type, set()).discard(instance)
@@ -265,7 +273,7 @@ class Assessment:
 
     def _survey_triggers(self, decides_everything: bool, now: float) -> _SurveyTriggers:
         ledger = self._ledger
-        stranded: dict[str, Failure] = {}
+        stranded: dict[str, InstanceFailure] = {}
         storage_usable_since: dict[str, float] = {}
         if self._has_replicated_volumes:
             stranded = dict(stranded_instances(ledger, self._unreachable, self._failures))
@@ -273,21 +281,23 @@ class Assessment:
             usable_since = max((storage.since for storage in storages), default=0.0)
             failed = (*self._failures, *stranded)
             storage_usable_since = {
-                instance: usable_since for instance in failed if ledger.pods[instance].replicated
+                instance: usable_since
+                for instance in failed
+                if ledger.pods[instance].replicated_volume_ids
             }
         return _SurveyTriggers(
-            history=ledger.history,
+            history=ledger.replacement_history,
             plan_overrides=self._plan_overrides(),
             maintenance_windows=window_states(ledger.windows.values(), now),
             storage_usable_since=storage_usable_since,
             stranded=stranded,
             unavailable_agents=self._gate.down.serviced,
-            duplicates=self._duplicates.advice(),
-            returned_agents=self._unreachable.back if decides_everything else None,
+            duplicates=self._duplicates.advice_by_instance(),
+            returned_agents=self._unreachable.new_agent_ids if decides_everything else None,
         )
 
     def _plan_overrides(self) -> tuple[PlanOverrides | None, ...]:
-        return self._ledger.orders.get(RECOVERY), self._ledger.orders.get(DEPLOY)
+        return self._ledger.plan_overrides.get(RECOVERY), self._ledger.plan_overrides.get(DEPLOY)
 
     def _needs_survey(
         self, triggers: _SurveyTriggers, decides_everything: bool, now: float
@@ -298,7 +308,7 @@ class Assessment:
             return False
         return (
             decides_everything
-            or self._changes_since_survey * FEW >= len(self._failures)
+            or self._changes_since_survey * FEW_FAILURES >= len(self._failures)
             or now >= self._surveyed_at + SURVEY_SECONDS
             or has_external_volumes(self._ledger)  # any change can add or remove a possible writer
         )
@@ -312,8 +322,8 @@ class Assessment:
         if failures or self.disaster:
             self._update_disaster(failures, now)
         self._writers = {
-            instance: what_to_do(ledger, instance, writers)
-            for instance, writers in waiting_instances(ledger)
+            instance: blocked_start_message(ledger, instance, writers)
+            for instance, writers in instances_blocked_by_writers(ledger)
         }
         if self._has_few_failures:  # all decisions are made again anyway
             self._shared_facts_at_survey = None
@@ -326,47 +336,52 @@ class Assessment:
         any_change_matters = has_policy and not self.disaster
         if any_change_matters or shared_facts != self._shared_facts_at_survey:
             self._shared_facts_at_survey = shared_facts
-            self._review_queue.update(dict.fromkeys((*failures, *self._writers, *self.verdicts)))
+            self._review_queue.update(dict.fromkeys((*failures, *self._writers, *self.decisions)))
 
-    def _shared_facts(self, failures: Mapping[str, Failure], now: float) -> tuple[object, ...]:
+    def _shared_facts(
+        self, failures: Mapping[str, InstanceFailure], now: float
+    ) -> tuple[object, ...]:
         """Return the facts on which many decisions depend. The result is only compared."""
         ledger = self._ledger
         # Decisions quote the size of a disaster. They are renewed when the size doubles or halves.
         disaster_size = len(failures).bit_length() if self.disaster else None
         has_enough_copies = [
-            only_copy(spec, self._count_serving(spec)) is None for spec in ledger.service.pods
+            why_may_be_only_copy(spec, self._count_serving(spec)) is None
+            for spec in ledger.service.pods
         ]
         lost_majorities = [
-            lost_majority(spec, failures, self._being_replaced)
+            why_replacement_cannot_join(spec, failures, self._being_replaced)
             for spec in self._quorum_specs().values()
         ]
         return (
             self._plan_overrides(),
-            ledger.history,
+            ledger.replacement_history,
             window_states(ledger.windows.values(), now),
-            self._lost,
+            self._stranded,
             self._storage_usable_since,
             self._writers,
-            self._duplicates.advice(),
+            self._duplicates.advice_by_instance(),
             disaster_size,
             has_enough_copies,
             lost_majorities,
         )
 
-    def _update_disaster(self, failures: Mapping[str, Failure], now: float) -> None:
+    def _update_disaster(self, failures: Mapping[str, InstanceFailure], now: float) -> None:
         """Find out whether the failures are a disaster. Store and log its beginning and its end."""
         ledger = self._ledger
         instance_count = sum(spec.count for spec in ledger.service.pods)
-        self.disaster = disaster(ledger.service.disaster, failures, instance_count)
-        history = ledger.history
+        self.disaster = describe_disaster(ledger.service.disaster, failures, instance_count)
+        history = ledger.replacement_history
         if self.disaster and history.disaster is None:
-            ledger.put_history(
+            ledger.put_replacement_history(
                 ReplacementHistory(history.replacements, disaster=now, ended=history.ended)
             )
             text = f"disaster: {self.disaster}; automatic replacement is off until it is over"
             self._outbox.log(text, warning=True)
         elif not self.disaster and history.disaster is not None:
-            ledger.put_history(ReplacementHistory(history.replacements, disaster=None, ended=now))
+            ledger.put_replacement_history(
+                ReplacementHistory(history.replacements, disaster=None, ended=now)
+            )
             self._outbox.log("the disaster is over; automatic replacement is on again")
 
     # -- decisions --------------------------------------------------------------------------------
@@ -374,18 +389,18 @@ class Assessment:
     def _decide_everything(self, now: float) -> None:
         """Make all decisions again, and drop the decisions that are no longer needed."""
         self._review_queue.clear()
-        affected = dict.fromkeys((*self._failures, *self._lost, *self._writers))
-        recovered = [instance for instance in self.verdicts if instance not in affected]
+        affected = dict.fromkeys((*self._failures, *self._stranded, *self._writers))
+        recovered = [instance for instance in self.decisions if instance not in affected]
         self._decide([*affected, *recovered], now)
         # Give the decisions the order of `affected`.
-        self.verdicts = RecoveryDecisions.of(self.verdicts[instance] for instance in affected)
+        self.decisions = RecoveryDecisions.of(self.decisions[instance] for instance in affected)
 
     def _decide_slice(self, changed_instances: list[str], now: float) -> None:
         """Decide a limited number of changed and of queued instances. Queue the remaining ones."""
         max_changed = 2 * SLICE
-        max_reviews = SLICE // 8 if self.gives_way else SLICE
+        max_reviews = SLICE // 8 if self.yields_to_starts else SLICE
         self._review_queue.update(dict.fromkeys(changed_instances[max_changed:]))
-        reviewed = take(self._review_queue, max_reviews)
+        reviewed = take_first(self._review_queue, max_reviews)
         self._decide((*changed_instances[:max_changed], *reviewed), now)
 
     def _decide(self, instances: Collection[str], now: float) -> None:
@@ -398,25 +413,25 @@ class Assessment:
             failures,
             down=self._gate.down.by_type,
             replacing=self._being_replaced,
-            history=ledger.history,
+            history=ledger.replacement_history,
             disaster=self.disaster,
-            paused={instance for instance in instances if recovery_pause(ledger, instance)},
-            back=self._unreachable.back,
+            paused={instance for instance in instances if why_recovery_waits(ledger, instance)},
+            back=self._unreachable.new_agent_ids,
             serving={spec.type: self._count_serving(spec) for spec in ledger.service.pods},
             writers=self._writers,
             replicated=self._storage_usable_since,
-            rebuilt=awaits_operator(ledger.orders),
+            rebuilt=is_held_after_rebuild(ledger.plan_overrides),
             members=self._quorum_specs(),
-            duplicates=self._duplicates.advice(),
+            duplicates=self._duplicates.advice_by_instance(),
         )
         for instance in instances:
             if instance in failures:
                 spec = ledger.service.pod(type_of(instance))
-                self._set_decision(verdict(instance, spec, inputs), now)
+                self._set_decision(decide_recovery(instance, spec, inputs), now)
             elif instance in self._writers:
                 self._set_decision(self._decision_for_blocked_start(instance, now), now)
             else:
-                self.verdicts = self.verdicts.without(instance)
+                self.decisions = self.decisions.without(instance)
                 self._set_deadline(instance, None)
 
     def _decision_for_blocked_start(self, instance: str, now: float) -> RecoveryDecision:
@@ -425,19 +440,21 @@ class Assessment:
         The writer is an unreachable task that may still use the instance's external volumes.
         """
         pod = self._ledger.pods.get(instance)
-        previous = self.verdicts.get(instance)
+        previous = self.decisions.get(instance)
         since = previous.since if previous else now
         # `holdfast recover` proposes to replace an UNREACHABLE instance. An instance that has a
         # reservation needs no replacement.
         has_reservation = pod is not None and pod.reservation is not None
         cause = FailureCause.BLOCKED if has_reservation else FailureCause.UNREACHABLE
-        return RecoveryDecision(instance, Choice.ASK, self._writers[instance], since, cause=cause)
+        return RecoveryDecision(
+            instance, RecoveryChoice.ASK, self._writers[instance], since, cause=cause
+        )
 
     def _set_decision(self, decision: RecoveryDecision, now: float) -> None:
         """Keep the decision, and log it, unless it equals the previous decision."""
-        if decision == self.verdicts.get(decision.pod):
+        if decision == self.decisions.get(decision.pod):
             return
-        self.verdicts = self.verdicts.with_decision(decision)
+        self.decisions = self.decisions.with_decision(decision)
         self._set_deadline(decision.pod, decision.deadline)
         text = str(decision)
         if decision.deadline:
@@ -452,10 +469,10 @@ class Assessment:
 
     # -- inputs of surveys and decisions ----------------------------------------------------------
 
-    def _all_failures(self, now: float) -> Mapping[str, Failure]:
+    def _all_failures(self, now: float) -> Mapping[str, InstanceFailure]:
         """Return the failures, including stranded instances, adjusted for planned maintenance."""
-        failures = self._failures | dict(self._lost) if self._lost else self._failures
-        return serviced(failures, self._ledger.windows, now)
+        failures = self._failures | dict(self._stranded) if self._stranded else self._failures
+        return adjusted_for_maintenance(failures, self._ledger.windows, now)
 
     def _quorum_specs(self) -> dict[str, PodSpec]:
         """Return the pod types that need a majority, by name.
@@ -463,9 +480,11 @@ class Assessment:
         Their `count` leaves out the instances that an update has yet to add.
         """
         ledger = self._ledger
-        deployed_service = ledger.configs.get(ledger.deployed or "")
+        deployed_service = ledger.configs.get(ledger.deployed_config_id or "")
         specs = (spec for spec in ledger.service.pods if spec.lost_majority)
-        return {spec.type: members(spec, deployed_service, ledger.pods) for spec in specs}
+        return {
+            spec.type: with_present_members(spec, deployed_service, ledger.pods) for spec in specs
+        }
 
     def _count_serving(self, spec: PodSpec) -> int:
         """Return how many instances of the pod type are up and have a copy of the data.

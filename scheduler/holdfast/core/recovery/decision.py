@@ -22,13 +22,13 @@ from datetime import UTC, datetime
 from enum import StrEnum
 from itertools import islice
 
-from holdfast.core.disruption.advice import WAYS_OUT, replace_command
-from holdfast.core.disruption.disruption_budget import exceeds
-from holdfast.core.disruption.outage import Loss, loss_with
-from holdfast.core.instances.copies import only_copy
-from holdfast.core.records.overrides import AFTER_REBUILD
+from holdfast.core.disruption.advice import RECOVER_HINT, replace_command
+from holdfast.core.disruption.disruption_budget import exceeds_limit
+from holdfast.core.disruption.outage import LossKind, worst_loss
+from holdfast.core.instances.copies import why_may_be_only_copy
+from holdfast.core.records.overrides import AFTER_REBUILD_MESSAGE
 from holdfast.core.records.replacements import HOUR, ReplacementHistory
-from holdfast.core.recovery.failure import Failure, FailureCause
+from holdfast.core.recovery.failure import FailureCause, InstanceFailure
 from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.service.model import PodSpec
 
@@ -60,7 +60,7 @@ _PLANNED_ABSENCE = (FailureCause.DRAINED, FailureCause.SERVICED)
 """The kinds of failure that an operator has caused on purpose."""
 
 
-class Choice(StrEnum):
+class RecoveryChoice(StrEnum):
     """What happens to a failed pod instance. The module's docstring explains the choices."""
 
     WAIT = "wait in place"
@@ -75,7 +75,7 @@ class RecoveryDecision:
 
     pod: str
     """The name of the instance."""
-    choice: Choice
+    choice: RecoveryChoice
     """What happens to the instance."""
     reason: str
     """The explanation for the operator, often with the commands that help."""
@@ -98,7 +98,7 @@ class RecoveryDecision:
 class RecoveryInputs:
     """The facts about the service that decisions depend on. Instances are given by name."""
 
-    failures: Mapping[str, Failure]
+    failures: Mapping[str, InstanceFailure]
     """The failure of each failed instance."""
     down: Mapping[str, Collection[str]] = field(default_factory=dict)
     """By pod type, the instances that do not serve, for whatever reason."""
@@ -136,45 +136,51 @@ def needs_operator(decision: RecoveryDecision, spec: PodSpec) -> bool:
     That is so if the decision asks the operator. It is also so if the instance waits for an agent
     that is not available, and svc.yml has no policy that would end the wait.
     """
-    if decision.choice is Choice.ASK:
+    if decision.choice is RecoveryChoice.ASK:
         return True
-    waits_for_agent = decision.choice is Choice.WAIT and decision.cause is not FailureCause.DOWN
+    waits_for_agent = (
+        decision.choice is RecoveryChoice.WAIT and decision.cause is not FailureCause.DOWN
+    )
     policy = spec.failover if decision.keeps_data else spec.replacement
     return waits_for_agent and policy is None
 
 
-def verdict(instance: str, spec: PodSpec, inputs: RecoveryInputs) -> RecoveryDecision:
+def decide_recovery(instance: str, spec: PodSpec, inputs: RecoveryInputs) -> RecoveryDecision:
     """Return the decision about a failed instance. `spec` is its present pod type."""
     failure = inputs.failures[instance]
     is_replicated = instance in inputs.replicated
     has_writer = instance in inputs.writers
     if is_replicated and not has_writer:
-        return _with_replicas(instance, spec, inputs)
+        return _decide_with_replicas(instance, spec, inputs)
 
     cause = failure.cause
     if cause is FailureCause.UNREACHABLE and not has_writer:
         quorum_spec = inputs.members.get(spec.type, spec)
-        why_cannot_join = lost_majority(quorum_spec, inputs.failures, inputs.replacing)
+        why_cannot_join = why_replacement_cannot_join(
+            quorum_spec, inputs.failures, inputs.replacing
+        )
         if why_cannot_join:
-            choice = Choice.WAIT if spec.replacement is None else Choice.ASK
+            choice = RecoveryChoice.WAIT if spec.replacement is None else RecoveryChoice.ASK
             reason = f"{_describe_failure(instance, inputs)}. {why_cannot_join}"
             return RecoveryDecision(
                 instance, choice, reason, failure.since, cause=cause, can_join=False
             )
 
     if is_replicated:  # A writer prevents the failover, and no policy gives it empty volumes.
-        decision = RecoveryDecision(instance, Choice.ASK, inputs.writers[instance], failure.since)
+        decision = RecoveryDecision(
+            instance, RecoveryChoice.ASK, inputs.writers[instance], failure.since
+        )
     else:
         decision = _decide_without_replicas(instance, spec, inputs)
-    if decision.choice is Choice.REPLACE and instance in inputs.duplicates:
+    if decision.choice is RecoveryChoice.REPLACE and instance in inputs.duplicates:
         decision = _decide_with_duplicate(instance, inputs)
     if cause is FailureCause.DOWN and has_writer:
         cause = FailureCause.BLOCKED
     return replace(decision, cause=cause, keeps_data=is_replicated)
 
 
-def lost_majority(
-    spec: PodSpec, failures: Mapping[str, Failure], replacing: Mapping[str, Collection[str]]
+def why_replacement_cannot_join(
+    spec: PodSpec, failures: Mapping[str, InstanceFailure], replacing: Mapping[str, Collection[str]]
 ) -> str | None:
     """Return why a replacement cannot join the instances of the pod type; None if it can.
 
@@ -192,8 +198,8 @@ def lost_majority(
             lost_count += 1
     if not lost_count:
         return None
-    loss = loss_with(spec, spec.count - lost_count)
-    if loss in (None, Loss.COPIES):  # the remaining instances are still a majority
+    loss = worst_loss(spec, spec.count - lost_count)
+    if loss in (None, LossKind.COPIES):  # the remaining instances are still a majority
         return None
     return (
         f"{lost_count} of {spec.count} instances of {spec.type} are lost, drained or still empty,"
@@ -205,7 +211,7 @@ def lost_majority(
 # -- instances with replicated volumes ------------------------------------------------------------
 
 
-def _with_replicas(instance: str, spec: PodSpec, inputs: RecoveryInputs) -> RecoveryDecision:
+def _decide_with_replicas(instance: str, spec: PodSpec, inputs: RecoveryInputs) -> RecoveryDecision:
     """Decide about an instance whose data is not on its agent, so that a failover loses nothing."""
     failure = inputs.failures[instance]
     cause = failure.cause
@@ -213,22 +219,24 @@ def _with_replicas(instance: str, spec: PodSpec, inputs: RecoveryInputs) -> Reco
     state = _FAILURE_TEXTS[cause].format(host=failure.host)
     advice = f"`holdfast pod failover {instance}` starts it on another agent, with its data"
 
-    def decision(choice: Choice, reason: str) -> RecoveryDecision:
+    def decision(choice: RecoveryChoice, reason: str) -> RecoveryDecision:
         return RecoveryDecision(
             instance, choice, reason, failure.since, cause=cause, keeps_data=True
         )
 
     if cause is FailureCause.MARKED_GONE:
-        return replace(decision(Choice.FAILOVER, state), deadline=failure.since)
+        return replace(decision(RecoveryChoice.FAILOVER, state), deadline=failure.since)
     if instance in inputs.paused:
-        return decision(Choice.WAIT, f"{state}. Its recovery is paused")
+        return decision(RecoveryChoice.WAIT, f"{state}. Its recovery is paused")
     if cause is FailureCause.DOWN and (policy is None or inputs.disaster):
-        return decision(Choice.WAIT, f"{state}; it restarts there when that agent's offer arrives")
+        return decision(
+            RecoveryChoice.WAIT, f"{state}; it restarts there when that agent's offer arrives"
+        )
     if policy is None:
-        return decision(Choice.WAIT, f"{state}. It waits for that agent. {advice}")
+        return decision(RecoveryChoice.WAIT, f"{state}. It waits for that agent. {advice}")
     if inputs.disaster:
         why_not = f"There is no automatic failover during a disaster: {inputs.disaster}"
-        return decision(Choice.ASK, f"{state}. {why_not}. {advice}")
+        return decision(RecoveryChoice.ASK, f"{state}. {why_not}. {advice}")
 
     since = failure.since
     timeout = policy.after
@@ -238,7 +246,7 @@ def _with_replicas(instance: str, spec: PodSpec, inputs: RecoveryInputs) -> Reco
         timeout = max(timeout, OFFER_SECONDS)
     reason = f"{state}; it will have been down for {timeout} s"
     return RecoveryDecision(
-        instance, Choice.FAILOVER, reason, since, since + timeout, cause, keeps_data=True
+        instance, RecoveryChoice.FAILOVER, reason, since, since + timeout, cause, keeps_data=True
     )
 
 
@@ -253,12 +261,12 @@ def _decide_without_replicas(
     since = failure.since
     if failure.cause is FailureCause.MARKED_GONE:
         reason = f"agent {failure.host} and its volumes were marked gone in Mesos"
-        return RecoveryDecision(instance, Choice.REPLACE, reason, since, deadline=since)
+        return RecoveryDecision(instance, RecoveryChoice.REPLACE, reason, since, deadline=since)
     if failure.cause is FailureCause.DRAINED:
         reason = _explain_drain(instance, spec, inputs)
-        return RecoveryDecision(instance, Choice.WAIT, reason, since)
+        return RecoveryDecision(instance, RecoveryChoice.WAIT, reason, since)
     if failure.cause is FailureCause.SERVICED:
-        return RecoveryDecision(instance, Choice.WAIT, _explain_maintenance(failure), since)
+        return RecoveryDecision(instance, RecoveryChoice.WAIT, _explain_maintenance(failure), since)
 
     # The instance is down on a reachable agent, or its agent is unreachable.
     state = _describe_failure(instance, inputs)
@@ -266,14 +274,20 @@ def _decide_without_replicas(
     policy = spec.replacement
     if instance in inputs.writers:
         reason = f"{state}; {inputs.writers[instance]}"
-        return RecoveryDecision(instance, Choice.ASK, reason, since)
+        return RecoveryDecision(instance, RecoveryChoice.ASK, reason, since)
     if instance in inputs.paused and (policy is not None or is_agent_reachable):
-        return RecoveryDecision(instance, Choice.WAIT, f"{state}. Its recovery is paused", since)
+        return RecoveryDecision(
+            instance, RecoveryChoice.WAIT, f"{state}. Its recovery is paused", since
+        )
     if policy is None and is_agent_reachable:
-        return RecoveryDecision(instance, Choice.WAIT, f"{state}; {_RESTARTS_IN_PLACE}", since)
+        return RecoveryDecision(
+            instance, RecoveryChoice.WAIT, f"{state}; {_RESTARTS_IN_PLACE}", since
+        )
     if policy is None:
-        reason = f"{state}. {_explain_wait(instance, inputs)}. If it never comes back, {WAYS_OUT}"
-        return RecoveryDecision(instance, Choice.WAIT, reason, since)
+        reason = (
+            f"{state}. {_explain_wait(instance, inputs)}. If it never comes back, {RECOVER_HINT}"
+        )
+        return RecoveryDecision(instance, RecoveryChoice.WAIT, reason, since)
 
     return (
         _objection_by_other_instances(instance, spec, inputs, state)
@@ -293,34 +307,34 @@ def _objection_by_other_instances(
     if inputs.disaster:
         reason = (
             f"{state}. There is no automatic replacement during a disaster: {inputs.disaster}."
-            f" Bring the agents back. Otherwise {WAYS_OUT}"
+            f" Bring the agents back. Otherwise {RECOVER_HINT}"
         )
-        return RecoveryDecision(instance, Choice.ASK, reason, since)
+        return RecoveryDecision(instance, RecoveryChoice.ASK, reason, since)
 
     # The limit applies although this instance is down already: a timer must not replace the members
     # of a lost quorum.
     limit = spec.max_unavailable
     down = inputs.down.get(spec.type, ())
-    if exceeds(limit, down, (instance,)):
+    if exceeds_limit(limit, down, (instance,)):
         others = list(islice((other for other in down if other != instance), limit))
         names = ", ".join(others)
         if not all(_is_unplanned(inputs.failures.get(other)) for other in others):
             reason = f"{state}. {names} must be running again first"
-            return RecoveryDecision(instance, Choice.WAIT, reason, since)
+            return RecoveryDecision(instance, RecoveryChoice.WAIT, reason, since)
         reason = (
             f"{state}. {names} failed, too: more than max-unavailable ({limit}) of this"
-            f" type. Bring the agents back. Otherwise {WAYS_OUT}"
+            f" type. Bring the agents back. Otherwise {RECOVER_HINT}"
         )
-        return RecoveryDecision(instance, Choice.ASK, reason, since)
+        return RecoveryDecision(instance, RecoveryChoice.ASK, reason, since)
 
     being_replaced = [other for other in inputs.replacing.get(spec.type, ()) if other != instance]
     if being_replaced:
         reason = f"{state}. The replacement of {min(being_replaced)} is still in progress"
-        return RecoveryDecision(instance, Choice.WAIT, reason, since)
+        return RecoveryDecision(instance, RecoveryChoice.WAIT, reason, since)
     return None
 
 
-def _is_unplanned(failure: Failure | None) -> bool:
+def _is_unplanned(failure: InstanceFailure | None) -> bool:
     """Return whether this is a failure that an operator must fix, and no planned absence."""
     return failure is not None and failure.cause not in _PLANNED_ABSENCE
 
@@ -331,21 +345,23 @@ def _objection_by_data(
     """Return the decision if an automatic replacement might lose data; otherwise None."""
     if not spec.volumes:
         return None
-    why_only_copy = only_copy(spec, inputs.serving.get(spec.type, 0))
+    why_only_copy = why_may_be_only_copy(spec, inputs.serving.get(spec.type, 0))
     if why_only_copy is None and not inputs.rebuilt:
         return None
     failure = inputs.failures[instance]
     if failure.cause is FailureCause.DOWN:
         reason = f"{state}; {_RESTARTS_IN_PLACE}"
-        return RecoveryDecision(instance, Choice.WAIT, reason, failure.since)
+        return RecoveryDecision(instance, RecoveryChoice.WAIT, reason, failure.since)
     if why_only_copy is not None:
         reason = (
             f"{state}. Its data may be the only copy, so there is no automatic replacement:"
-            f" {why_only_copy}. Bring the agent back. Otherwise {WAYS_OUT}"
+            f" {why_only_copy}. Bring the agent back. Otherwise {RECOVER_HINT}"
         )
     else:
-        reason = f"{state}. There is no automatic replacement: {AFTER_REBUILD}. {WAYS_OUT}"
-    return RecoveryDecision(instance, Choice.ASK, reason, failure.since)
+        reason = (
+            f"{state}. There is no automatic replacement: {AFTER_REBUILD_MESSAGE}. {RECOVER_HINT}"
+        )
+    return RecoveryDecision(instance, RecoveryChoice.ASK, reason, failure.since)
 
 
 def _scheduled_replacement(
@@ -357,7 +373,7 @@ def _scheduled_replacement(
     replacement_times = sorted(history.replacements)
 
     timeout_text = f"it will have been down for {policy.timeout} s"
-    if failure.service_ends is not None:
+    if failure.maintenance_ends is not None:
         timeout_text = f"{timeout_text}, not counting the maintenance of its agent"
     # Each limit is an earliest time and its explanation. The latest of these times is the deadline.
     limits = [(failure.since + policy.timeout, timeout_text)]
@@ -370,7 +386,7 @@ def _scheduled_replacement(
         limits.append((hour_ends, f"the limit is {policy.per_hour} per hour"))
     deadline, explanation = max(limits, key=lambda limit: limit[0])
     reason = f"{state}; {explanation}"
-    return RecoveryDecision(instance, Choice.REPLACE, reason, failure.since, deadline)
+    return RecoveryDecision(instance, RecoveryChoice.REPLACE, reason, failure.since, deadline)
 
 
 def _decide_with_duplicate(instance: str, inputs: RecoveryInputs) -> RecoveryDecision:
@@ -380,9 +396,9 @@ def _decide_with_duplicate(instance: str, inputs: RecoveryInputs) -> RecoveryDec
     why_not = f"There is no automatic replacement {WAITS_FOR_DUPLICATE}"
     if failure.cause is FailureCause.DOWN:
         reason = f"{state}; {_RESTARTS_IN_PLACE}. {why_not}"
-        return RecoveryDecision(instance, Choice.WAIT, reason, failure.since)
-    reason = f"{state}. {why_not}. If that host is a clone, {WAYS_OUT}"
-    return RecoveryDecision(instance, Choice.ASK, reason, failure.since)
+        return RecoveryDecision(instance, RecoveryChoice.WAIT, reason, failure.since)
+    reason = f"{state}. {why_not}. If that host is a clone, {RECOVER_HINT}"
+    return RecoveryDecision(instance, RecoveryChoice.ASK, reason, failure.since)
 
 
 # -- parts of messages ----------------------------------------------------------------------------
@@ -411,11 +427,11 @@ def _explain_wait(instance: str, inputs: RecoveryInputs) -> str:
     return f"When that is back, {instance} restarts there"
 
 
-def _explain_maintenance(failure: Failure) -> str:
+def _explain_maintenance(failure: InstanceFailure) -> str:
     """Return the reason for an instance whose agent is in a maintenance window."""
     duration = "for a while"
-    if failure.service_ends is not None:
-        duration = f"until {datetime.fromtimestamp(failure.service_ends, UTC):%F %R} UTC"
+    if failure.maintenance_ends is not None:
+        duration = f"until {datetime.fromtimestamp(failure.maintenance_ends, UTC):%F %R} UTC"
     return (
         f"its agent {failure.host} is in maintenance {duration}, as scheduled in"
         " Mesos. It restarts there afterwards"
@@ -443,7 +459,7 @@ def _describe_replacement(spec: PodSpec, inputs: RecoveryInputs) -> str:
         return "starts it elsewhere, with the same external volumes"
     if not spec.volume_paths:
         return "starts it elsewhere, as it has no volumes"
-    others_have_copies = only_copy(spec, inputs.serving.get(spec.type, 0)) is None
+    others_have_copies = why_may_be_only_copy(spec, inputs.serving.get(spec.type, 0)) is None
     if others_have_copies:
         return f"{_STARTS_EMPTY}, which the others fill with their data"
     return _STARTS_EMPTY

@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from holdfast.core.recovery.failure import Failure, FailureCause
+from holdfast.core.recovery.failure import FailureCause, InstanceFailure
 from holdfast.service.failure_model import DisasterSpec
 
 _MIN_LOST_INSTANCES = 2
@@ -29,8 +29,8 @@ class _LossCount(NamedTuple):
     """The number of agents that these instances were on."""
 
 
-def disaster(
-    spec: DisasterSpec, failures: Mapping[str, Failure], instance_count: int
+def describe_disaster(
+    spec: DisasterSpec, failures: Mapping[str, InstanceFailure], instance_count: int
 ) -> str | None:
     """Return a description of the disaster, or None if the failures are no disaster.
 
@@ -68,7 +68,7 @@ def _is_disaster(count: _LossCount, spec: DisasterSpec, instance_count: int) -> 
     return count.instances >= _MIN_LOST_INSTANCES and is_over_percentage
 
 
-def _counts_per_period(losses: Sequence[Failure], seconds: float) -> Iterator[_LossCount]:
+def _counts_per_period(losses: Sequence[InstanceFailure], seconds: float) -> Iterator[_LossCount]:
     """Slide a period of `seconds` over the losses, which are sorted by time, and yield the counts.
 
     The period begins at each loss in turn, and covers `losses[start:end]`. A period is skipped if

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from holdfast.core.records.causes import CauseCode
-from holdfast.core.records.maintenance import Window
+from holdfast.core.records.maintenance import MaintenanceWindow
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
@@ -56,7 +56,7 @@ class FailureCause(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Failure:
+class InstanceFailure:
     """The failure of one pod instance. Times are seconds since the epoch."""
 
     cause: FailureCause
@@ -70,11 +70,11 @@ class Failure:
     lost: bool
     """Whether Mesos has lost the agent or the executor, other than in a drain or in maintenance.
     Only such failures can make a disaster."""
-    service_ends: float | None = None
+    maintenance_ends: float | None = None
     """The end of the maintenance window during which the instance was down, if there is an end."""
 
 
-def failure_of(pod: Pod, spec: PodSpec) -> Failure | None:
+def failure_of(pod: Pod, spec: PodSpec) -> InstanceFailure | None:
     """Return the failure of an instance that was launched with `spec`; None if it has not failed.
 
     A crash backoff does not count as time of failure, because the instance may not try to start
@@ -99,12 +99,12 @@ def failure_of(pod: Pod, spec: PodSpec) -> Failure | None:
         if not failed_tasks:
             return None
         cause = FailureCause.DRAINED if pod.drained else FailureCause.DOWN
-        since = max(last_state_change, *(task.not_before for task in failed_tasks))
+        since = max(last_state_change, *(task.backoff_ends_at for task in failed_tasks))
 
     is_lost = cause is not FailureCause.DRAINED and any(
         task.state in LOST_STATES for task in unexplained
     )
-    return Failure(cause, since, reservation.hostname, reservation.agent_id, is_lost)
+    return InstanceFailure(cause, since, reservation.hostname, reservation.agent_id, is_lost)
 
 
 def _tasks_that_should_run(pod: Pod, spec: PodSpec) -> list[Task]:
@@ -114,20 +114,20 @@ def _tasks_that_should_run(pod: Pod, spec: PodSpec) -> list[Task]:
     - a ONCE or FINISH task that has reached its goal;
     - a backup's task, unless it restores the instance: the backup's run handles its failure.
     """
-    is_being_restored = pod.source is not None
+    is_being_restored = pod.restore_source is not None
     goals = {task.name: task.goal for task in spec.tasks if not task.backup or is_being_restored}
     return [
         task
         for task in pod.tasks
-        if task.stopping is None
+        if task.stop_cause is None
         and task.name in goals
-        and (goals[task.name] is Goal.RUNNING or task.reached is None)
+        and (goals[task.name] is Goal.RUNNING or task.goal_reached_under is None)
     ]
 
 
-def serviced(
-    failures: Mapping[str, Failure], windows: Mapping[str, Window], now: float
-) -> Mapping[str, Failure]:
+def adjusted_for_maintenance(
+    failures: Mapping[str, InstanceFailure], windows: Mapping[str, MaintenanceWindow], now: float
+) -> Mapping[str, InstanceFailure]:
     """Return the failures, by instance, adjusted for the accepted maintenance windows, by agent id.
 
     An instance that is down during a window is not lost. If it is still down after the window, its
@@ -136,20 +136,27 @@ def serviced(
     return _FailuresWithMaintenance(failures, windows, now) if windows else failures
 
 
-def window_states(windows: Iterable[Window], now: float) -> frozenset[tuple[Window, bool, bool]]:
+def window_states(
+    windows: Iterable[MaintenanceWindow], now: float
+) -> frozenset[tuple[MaintenanceWindow, bool, bool]]:
     """Return each window with whether it is in effect, and whether it is over.
 
     While this value stays the same, `adjusted_for_maintenance` adjusts each failure in the same
     way.
     """
-    return frozenset((window, window.going(now), window.over(now)) for window in windows)
+    return frozenset(
+        (window, window.is_active_or_imminent(now), window.is_over(now)) for window in windows
+    )
 
 
-class _FailuresWithMaintenance(Mapping[str, Failure]):
+class _FailuresWithMaintenance(Mapping[str, InstanceFailure]):
     """A mapping that adjusts each failure when it is read, so that many failures need no copy."""
 
     def __init__(
-        self, failures: Mapping[str, Failure], windows: Mapping[str, Window], now: float
+        self,
+        failures: Mapping[str, InstanceFailure],
+        windows: Mapping[str, MaintenanceWindow],
+        now: float,
     ) -> None:
         self._failures = failures
         """The unadjusted failures, by instance."""
@@ -158,7 +165,7 @@ class _FailuresWithMaintenance(Mapping[str, Failure]):
         self._now = now
         """The time for which the windows are evaluated."""
 
-    def __getitem__(self, instance: str) -> Failure:
+    def __getitem__(self, instance: str) -> InstanceFailure:
         failure = self._failures[instance]
         return _adjusted_for_window(failure, self._windows.get(failure.agent_id), self._now)
 
@@ -169,12 +176,16 @@ class _FailuresWithMaintenance(Mapping[str, Failure]):
         return len(self._failures)
 
 
-def _adjusted_for_window(failure: Failure, window: Window | None, now: float) -> Failure:
+def _adjusted_for_window(
+    failure: InstanceFailure, window: MaintenanceWindow | None, now: float
+) -> InstanceFailure:
     """Return the failure, adjusted for the maintenance window of its agent."""
     if window is None or failure.cause in (FailureCause.MARKED_GONE, FailureCause.DRAINED):
         return failure
-    if window.going(now):  # the window is in effect, or begins within minutes
-        return replace(failure, cause=FailureCause.SERVICED, lost=False, service_ends=window.end)
+    if window.is_active_or_imminent(now):  # the window is in effect, or begins within minutes
+        return replace(
+            failure, cause=FailureCause.SERVICED, lost=False, maintenance_ends=window.end
+        )
     if window.end is not None and failure.since < window.end <= now:
-        return replace(failure, since=window.end, service_ends=window.end)
+        return replace(failure, since=window.end, maintenance_ends=window.end)
     return failure

@@ -22,19 +22,19 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.disruption.stop_rules import Action, StopRequest
-from holdfast.core.instances.availability import away_since
-from holdfast.core.instances.replace import ORDERED, before_last_move, replace_pod
-from holdfast.core.instances.requirement import Reason
-from holdfast.core.offers.duplicates import Duplicates
+from holdfast.core.disruption.stop_rules import StopAction, StopRequest
+from holdfast.core.instances.availability import agent_away_since
+from holdfast.core.instances.replace import BY_COMMAND, describe_data_before_last_move, replace_pod
+from holdfast.core.instances.requirement import WaitReason
+from holdfast.core.offers.duplicates import DuplicateTracker
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.recovery.assessment import Assessment
+from holdfast.core.recovery.assessment import RecoveryAssessment
 from holdfast.core.recovery.decision import (
     WAITS_FOR_DUPLICATE,
-    Choice,
+    RecoveryChoice,
     RecoveryDecision,
 )
 from holdfast.core.recovery.failure import FailureCause
@@ -54,10 +54,13 @@ deadline. Without offers, the event stream itself may be broken."""
 BY_POLICY = Cause(CauseCode.POLICY_REPLACE, "replaced by policy")
 """The stored reason of an automatic replacement."""
 
-MOST_REPLACED = 40
+MAX_REPLACED_PER_STEP = 40
 """A step carries out no further decision once it has replaced this many instances."""
 
-_GATE_ACTIONS = {Choice.REPLACE: Action.POLICY, Choice.FAILOVER: Action.FAILOVER}
+_GATE_ACTIONS = {
+    RecoveryChoice.REPLACE: StopAction.POLICY,
+    RecoveryChoice.FAILOVER: StopAction.FAILOVER,
+}
 """The choices that this module carries out, each with the set of rules that the gate applies."""
 
 
@@ -70,7 +73,7 @@ class RecoveryPolicy:
         outbox: Outbox,
         gate: Gate,
         unreachable: UnreachableAgents,
-        duplicates: Duplicates,
+        duplicates: DuplicateTracker,
         new_id: Callable[[], str],
     ) -> None:
         self._ledger = ledger
@@ -85,17 +88,17 @@ class RecoveryPolicy:
         """Knows the volumes that a second host offers, for example a clone of a machine."""
         self._new_id = new_id
         """Makes unique ids."""
-        self.assessment = Assessment(ledger, outbox, gate, unreachable, duplicates)
+        self.assessment = RecoveryAssessment(ledger, outbox, gate, unreachable, duplicates)
         """Keeps the decisions up to date."""
-        self._obstacles: dict[str, Reason] = {}
+        self._obstacles: dict[str, WaitReason] = {}
         """By instance, why the last step did not replace it although its time had come."""
         self.unfinished = False
         """Whether `carry_out_due` has left work for the next step."""
 
     @property
-    def verdicts(self) -> Mapping[str, RecoveryDecision]:
+    def decisions(self) -> Mapping[str, RecoveryDecision]:
         """The decisions by instance, for operators. The reason includes a present obstacle."""
-        decisions = self.assessment.verdicts
+        decisions = self.assessment.decisions
         for instance, obstacle in self._obstacles.items():
             decision = decisions.get(instance)
             if decision is not None:
@@ -103,7 +106,7 @@ class RecoveryPolicy:
                 decisions = decisions.with_decision(replace(decision, reason=reason))
         return decisions
 
-    def act(
+    def carry_out_due(
         self, subscribed_at: float | None, awaits_answer: Callable[[str], bool], now: float
     ) -> list[str]:
         """Update the decisions and carry out the due ones. Return the instances concerned.
@@ -113,20 +116,22 @@ class RecoveryPolicy:
         whether the reconciliation of a task id is still unanswered.
         """
         self._obstacles = {}
-        self.assessment.renew(now)
+        self.assessment.update(now)
         replaced: list[str] = []
         if subscribed_at is not None:
             replaced = self._carry_out_delayed_replacements(subscribed_at, awaits_answer, now)
             if replaced:
-                self.assessment.renew(now)
-            while len(replaced) < MOST_REPLACED:
+                self.assessment.update(now)
+            while len(replaced) < MAX_REPLACED_PER_STEP:
                 decision = self._next_due_decision(subscribed_at, awaits_answer, now)
                 if decision is None:
                     break
                 self._carry_out_decision(decision, now)
-                self.assessment.renew(now)  # one replacement can forbid or delay the next one
+                self.assessment.update(now)  # one replacement can forbid or delay the next one
                 replaced.append(decision.pod)
-        self.unfinished = self.assessment.has_pending_reviews or len(replaced) >= MOST_REPLACED
+        self.unfinished = (
+            self.assessment.has_pending_reviews or len(replaced) >= MAX_REPLACED_PER_STEP
+        )
         return replaced
 
     def _carry_out_delayed_replacements(
@@ -137,7 +142,10 @@ class RecoveryPolicy:
         replaced = []
         for instance in sorted(self.assessment.delayed_replacements):
             pod = self._ledger.pods[instance]
-            is_back = pod.has_live_tasks and away_since(pod, self._unreachable.away) is None
+            is_back = (
+                pod.has_live_tasks
+                and agent_away_since(pod, self._unreachable.unreachable_since) is None
+            )
             if is_back:
                 self._ledger.put_pod(replace(pod, replace_at=None))
                 self._outbox.log(f"{instance} is back with its data: its replacement is cancelled")
@@ -145,11 +153,13 @@ class RecoveryPolicy:
             is_due = pod.replace_at is not None and now >= max(pod.replace_at, first_offers_due)
             if not is_due or any(awaits_answer(task.id) for task in pod.tasks):
                 continue
-            if instance in self._duplicates.advice():
+            if instance in self._duplicates.advice_by_instance():
                 text = f"its ordered replacement waits {WAITS_FOR_DUPLICATE}"
-                self._obstacles[instance] = Reason(text)
-            elif self._may_stop(Action.DELAYED_REPLACE, instance, ORDERED, now):
-                self._gate.checks.done(instance)  # the approval of its disruption check is used up
+                self._obstacles[instance] = WaitReason(text)
+            elif self._may_stop(StopAction.DELAYED_REPLACE, instance, BY_COMMAND, now):
+                self._gate.disruption_checks.on_stop(
+                    instance
+                )  # the approval of its disruption check is used up
                 self._outbox.log(replace_pod(self._ledger, instance, self._new_id, now))
                 replaced.append(instance)
         return replaced
@@ -168,7 +178,7 @@ class RecoveryPolicy:
 
         for instance in self.assessment.past_deadline(now):
             # The kept decision may be some seconds old, but is much cheaper than a fresh one.
-            kept = self.assessment.verdicts.get(instance)
+            kept = self.assessment.decisions.get(instance)
             if kept is None or not is_due(kept):
                 continue
             fresh = self.assessment.fresh_decision(instance, now)
@@ -184,9 +194,9 @@ class RecoveryPolicy:
         if decision.cause is FailureCause.MARKED_GONE:
             # If the replacement was due before this subscription, another host that offers the
             # volumes may have delayed it. Only the first offers show such a host again.
-            was_due_earlier = decision.choice is Choice.REPLACE and deadline < subscribed_at
+            was_due_earlier = decision.choice is RecoveryChoice.REPLACE and deadline < subscribed_at
             return subscribed_at + FIRST_OFFERS_SECONDS if was_due_earlier else deadline
-        if decision.choice is Choice.FAILOVER and decision.cause is not FailureCause.DOWN:
+        if decision.choice is RecoveryChoice.FAILOVER and decision.cause is not FailureCause.DOWN:
             return deadline  # Mesos' answer about the tasks suffices, as no data is given up
         policy = self._ledger.service.pod(type_of(decision.pod)).replacement
         wait_seconds = FIRST_OFFERS_SECONDS
@@ -202,20 +212,20 @@ class RecoveryPolicy:
         if pod.has_live_tasks:
             # The instance counts as failed only because the master is silent about its agent.
             deadline = decision.deadline or 0.0
-            return self._unreachable.last_offer >= deadline - RECENT_OFFER_SECONDS
+            return self._unreachable.last_offer_at >= deadline - RECENT_OFFER_SECONDS
         return not any(awaits_answer(task.id) for task in pod.tasks)
 
-    def _may_stop(self, action: Action, instance: str, cause: Cause, now: float) -> bool:
+    def _may_stop(self, action: StopAction, instance: str, cause: Cause, now: float) -> bool:
         """Return whether the gate agrees and the records are current. If not, keep the obstacle."""
         pod = self._ledger.pods[instance]
         task_names = [task.name for task in pod.tasks if not task.dead]
-        denial = self._gate.denial(StopRequest(action, pod, task_names, cause), now)
+        denial = self._gate.check_stop(StopRequest(action, pod, task_names, cause), now)
         if denial:
             self._obstacles[instance] = denial.reason
             return False
-        if not self._gate.news.is_confirmed(now):
+        if not self._gate.freshness.is_confirmed_by_echo(now):
             text = "the Mesos master has yet to confirm that it is not back"
-            self._obstacles[instance] = Reason(text)
+            self._obstacles[instance] = WaitReason(text)
             return False
         return True
 
@@ -223,8 +233,10 @@ class RecoveryPolicy:
         """Change the records so that the instance starts on another agent, and log that."""
         ledger = self._ledger
         instance = decision.pod
-        self._gate.checks.done(instance)  # the approval of its disruption check is used up
-        if decision.choice is Choice.FAILOVER:
+        self._gate.disruption_checks.on_stop(
+            instance
+        )  # the approval of its disruption check is used up
+        if decision.choice is RecoveryChoice.FAILOVER:
             text = fail_over(ledger, instance, decision.reason, self._new_id, now)
             self._outbox.log(f"{text}: {decision.reason}")
             return
@@ -233,7 +245,9 @@ class RecoveryPolicy:
         else:
             cause = replace(BY_POLICY, text=f"{BY_POLICY}: {decision.reason}")
             text = replace_pod(ledger, instance, self._new_id, now, cause)
-            ledger.put_history(ledger.history.with_replacement(now))  # for the policy's rate limits
+            ledger.put_replacement_history(
+                ledger.replacement_history.with_replacement(now)
+            )  # for the policy's rate limits
         self._outbox.log(f"{text}. {decision.reason}")
 
     def _replace_on_gone_agent(self, decision: RecoveryDecision, now: float) -> str:
@@ -247,5 +261,5 @@ class RecoveryPolicy:
         return (
             f"{instance} is being replaced and starts with an EMPTY volume. If the machine does"
             f" come back, `holdfast volumes restore {old_reservation.volumes[0].id}` returns to the"
-            f" former data{before_last_move(self._ledger, instance)}"
+            f" former data{describe_data_before_last_move(self._ledger, instance)}"
         )

@@ -32,7 +32,7 @@ GROW_VOLUME = "volumes grow"
 class ProposedCommand:
     """One proposed command, such as `pod replace etcd-0`."""
 
-    order: str
+    verb: str
     """The command without its arguments: one of the constants above."""
     target: str
     """The name of the pod instance or the plan that the command is for."""
@@ -44,10 +44,10 @@ class ProposedCommand:
     @property
     def name(self) -> str:
         """The command with its arguments. An operator agrees to a proposal by this text."""
-        return self.growth.command if self.growth else f"{self.order} {self.target}"
+        return self.growth.command if self.growth else f"{self.verb} {self.target}"
 
 
-def proposal(
+def propose_commands(
     decisions: Iterable[RecoveryDecision],
     overrides: PlanOverrides | None,
     growths: Iterable[ProposedGrowth] = (),

@@ -13,7 +13,7 @@ from collections.abc import Callable, Collection
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict
-from holdfast.core.instances.replace import ORDERED, replace_pod
+from holdfast.core.instances.replace import BY_COMMAND, replace_pod
 from holdfast.core.plans.derive import RECOVERY
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
@@ -23,7 +23,7 @@ from holdfast.core.volumes.grow import grow
 from holdfast.core.volumes.named import find_volumes
 
 
-def chosen(
+def agreed_commands(
     proposed: Collection[ProposedCommand], agreed_names: Collection[str]
 ) -> list[ProposedCommand]:
     """Return the proposed commands to which the operator has agreed, in the proposal's order.
@@ -43,7 +43,7 @@ def chosen(
     return [command for command in proposed if command.name in agreed_names]
 
 
-def recover(
+def carry_out_proposal(
     ledger: Ledger,
     commands: Collection[ProposedCommand],
     new_id: Callable[[], str],
@@ -58,12 +58,12 @@ def _carry_out_command(
     ledger: Ledger, command: ProposedCommand, new_id: Callable[[], str], now: float
 ) -> str:
     """Carry out one command, and return its part of the reply."""
-    if command.order == CONTINUE_PLAN:
-        overrides = ledger.orders.get(RECOVERY, PlanOverrides(RECOVERY))
-        ledger.put_orders(replace(overrides, interrupted=False, phases=frozenset()))
+    if command.verb == CONTINUE_PLAN:
+        overrides = ledger.plan_overrides.get(RECOVERY, PlanOverrides(RECOVERY))
+        ledger.put_plan_overrides(replace(overrides, interrupted=False, phases=frozenset()))
         return f"{RECOVERY} was resumed"
-    if command.order == FAIL_OVER:
-        return fail_over(ledger, command.target, ORDERED.text, new_id, now)
+    if command.verb == FAIL_OVER:
+        return fail_over(ledger, command.target, BY_COMMAND.text, new_id, now)
     if command.growth is not None:
         volumes = find_volumes(ledger, command.growth.pod, command.growth.path)
         return grow(ledger, volumes, command.growth.size_mb, now)

@@ -17,33 +17,37 @@ from holdfast.core.instances.availability import is_down
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.recovery.failure import Failure, FailureCause
+from holdfast.core.recovery.failure import FailureCause, InstanceFailure
 
 
 def stranded_instances(
-    ledger: Ledger, agents: UnreachableAgents, task_failures: Mapping[str, Failure]
-) -> Iterator[tuple[str, Failure]]:
+    ledger: Ledger, agents: UnreachableAgents, task_failures: Mapping[str, InstanceFailure]
+) -> Iterator[tuple[str, InstanceFailure]]:
     """Yield the name of each stranded instance, with its failure.
 
     `task_failures` are the failures that the states of the tasks show, by instance.
     """
-    for agent_id, lost_since in sorted(agents.away.items()):
+    for agent_id, lost_since in sorted(agents.unreachable_since.items()):
         # If offers have arrived since, the master works, and its silence is about this agent.
-        is_agent_silent = agent_id in agents.silent and agents.last_offer >= lost_since
-        for instance in ledger.index.on_agent(agent_id):
+        is_agent_silent = agent_id in agents.silent_ids and agents.last_offer_at >= lost_since
+        for instance in ledger.index.instances_on_agent(agent_id):
             pod = ledger.pods[instance]
             if not pod.data_outlives_agent or pod.reservation is None:
                 continue
-            if ledger.rank(instance) is None:  # svc.yml no longer asks for the instance
+            if (
+                ledger.position_if_wanted(instance) is None
+            ):  # svc.yml no longer asks for the instance
                 continue
             if _is_stranded(ledger, pod, task_failures.get(instance), is_agent_silent):
                 host = pod.reservation.hostname
-                failure = Failure(FailureCause.UNREACHABLE, lost_since, host, agent_id, lost=True)
+                failure = InstanceFailure(
+                    FailureCause.UNREACHABLE, lost_since, host, agent_id, lost=True
+                )
                 yield instance, failure
 
 
 def _is_stranded(
-    ledger: Ledger, pod: Pod, task_failure: Failure | None, is_agent_silent: bool
+    ledger: Ledger, pod: Pod, task_failure: InstanceFailure | None, is_agent_silent: bool
 ) -> bool:
     """Return whether an instance on a lost agent is stranded."""
     if task_failure is not None and task_failure.cause is not FailureCause.DOWN:

@@ -22,8 +22,8 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.records.reservations import Reservation
-from holdfast.core.records.task_records import NEVER_STARTED
-from holdfast.core.replicated.near_copy import host_of, zone_of
+from holdfast.core.records.task_records import NEVER_STARTED_STATES
+from holdfast.core.replicated.near_copy import ceph_host_of, ceph_zone_of
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import PodSpec
 from holdfast_executor.contract.encryption import disk_path
@@ -38,7 +38,7 @@ _ENDED_WITH_AGENT = (TaskState.GONE, TaskState.GONE_BY_OPERATOR)
 """The states of a task that has ended together with its agent. No unmount follows them."""
 
 
-def mounts_for(
+def prepare_instance_mounts(
     ledger: Ledger, pod: Pod, spec: PodSpec, placement: Placement, launch: str
 ) -> list[dict[str, Any]]:
     """Store a new epoch for the instance, and return its new executor's mesos.v1.Volume messages.
@@ -47,7 +47,7 @@ def mounts_for(
     """
     if not spec.replicated_volumes:
         return []
-    all_volumes = [ledger.replicas.volumes[volume_id] for volume_id in pod.replicated]
+    all_volumes = [ledger.replicas.volumes[volume_id] for volume_id in pod.replicated_volume_ids]
     volumes = [volume for volume in all_volumes if volume.path in spec.volume_paths]
 
     executor_may_be_ending = _may_executor_be_ending(pod, placement)
@@ -59,16 +59,18 @@ def mounts_for(
     if is_half_restored(pod):
         # The claim then shows the unfinished restore of a backup, even if the records are lost.
         launch = RESTORES + launch
-    return mounts_of(ledger, pod.name, volumes, placement.reservation, launch, unmounting_ids)
+    return prepare_volume_mounts(
+        ledger, pod.name, volumes, placement.reservation, launch, unmounting_ids
+    )
 
 
-def mounts_of(
+def prepare_volume_mounts(
     ledger: Ledger,
     instance: str,
     volumes: Iterable[ReplicatedVolume],
     reservation: Reservation,
     launch: str,
-    busy: Container[str],
+    unmounting_ids: Container[str],
 ) -> list[dict[str, Any]]:
     """Store the instance's next epoch in `volumes`, and return them as mesos.v1.Volume messages.
 
@@ -83,9 +85,9 @@ def mounts_of(
         encryption = replace(volume.encryption, fault="") if volume.encryption else None
         records.put(replace(volume, epoch=epoch, encryption=encryption))
 
-        pool = records.now.storages[volume.storage].pool
+        pool = records.snapshot.storages[volume.storage].pool
         assert pool is not None, "nothing is launched before its storage has answered"
-        ceph_host = host_of(pool, reservation)
+        ceph_host = ceph_host_of(pool, reservation)
         attachment = Attachment(
             volume_id=volume.id,
             epoch=epoch,
@@ -97,10 +99,10 @@ def mounts_of(
             pool=pool.pool,
             user=pool.user,
             host=ceph_host.name if ceph_host is not None else "",
-            zone=zone_of(pool, reservation),
+            zone=ceph_zone_of(pool, reservation),
             owner=ledger.service.user,
             may_format=not volume.used,
-            patience=UNMOUNT_WAIT_SECONDS if volume.id in busy else 0,
+            patience=UNMOUNT_WAIT_SECONDS if volume.id in unmounting_ids else 0,
             encrypted=volume.encryption is not None,
         )
         mounts.append(_mesos_volume(volume.path, attachment))
@@ -132,16 +134,18 @@ def _is_being_unmounted_elsewhere(ledger: Ledger, pod: Pod, volume_id: str) -> b
 
     After a failover the result is False, because a failover never waits for the previous agent.
     """
-    retired_reservations = [ledger.retired[id_] for id_ in ledger.index.left_by(pod.name)]
+    retired_reservations = [ledger.retired[id_] for id_ in ledger.index.retired_of(pod.name)]
     with_volume = [
-        retired for retired in retired_reservations if volume_id in retired.former.mounted
+        retired
+        for retired in retired_reservations
+        if volume_id in retired.former_record.mounted_replicated_ids
     ]
     # Of two reservations that were retired at the same time, the later entry counts.
     last = max(reversed(with_volume), key=lambda retired: retired.at, default=None)
     if last is None or last.reason.code is CauseCode.FAILED_OVER:
         return False
     has_run_since = any(
-        task.launched > last.at and task.state not in NEVER_STARTED for task in pod.tasks
+        task.launched_at > last.at and task.state not in NEVER_STARTED_STATES for task in pod.tasks
     )
     if has_run_since:
         return False

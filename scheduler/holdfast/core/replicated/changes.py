@@ -20,21 +20,21 @@ from datetime import UTC, datetime
 from holdfast.agent.ceph.rules import requests
 from holdfast.agent.ceph.rules.claim import Owner
 from holdfast.agent.ceph.rules.state import MOST_SNAPSHOTS, ImageState
-from holdfast.core.instances.availability import is_down, is_recent
+from holdfast.core.instances.availability import is_down, is_recently_restarted
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.replicated import Left, ReplicatedVolume
-from holdfast.core.replicated.adoption import INSTANCE_REMOVED, is_removed
+from holdfast.core.records.replicated import ReplicatedVolume, VolumeRetirement
 from holdfast.core.replicated.attachments import UNMOUNT_WAIT_SECONDS
-from holdfast.core.replicated.copies import (
-    given_up,
+from holdfast.core.replicated.claim_corrections import INSTANCE_REMOVED, is_removed_instance
+from holdfast.core.replicated.encryption import key_name_for_claim, keys_for_clone
+from holdfast.core.replicated.hanging_writes import is_kill_stuck
+from holdfast.core.replicated.move_copies import (
     is_half_copy,
-    is_target,
+    is_target_of_move,
+    marked_if_abandoned,
     may_conversion_be_unmounting,
     runs_on_local_volumes,
 )
-from holdfast.core.replicated.encryption import key_name_for_claim, keys_for_clone
-from holdfast.core.replicated.hanging import is_stuck
-from holdfast.core.replicated.supply import OLDER, wanted_size
+from holdfast.core.replicated.supply import HAS_OLDER_DATA, wanted_size
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ReplicatedVolumeSpec, ServiceSpec
@@ -42,14 +42,14 @@ from holdfast.service.schedule import next_time
 from holdfast.service.volume_kinds import as_replicated
 from holdfast_executor.contract.volume_use import NO_SPACE
 
-SCHEDULED = "auto-"
+SCHEDULED_PREFIX = "auto-"
 """The prefix of the names of scheduled snapshots. `keep` of svc.yml removes no other snapshot."""
 
 STEADY_SECONDS = 45.0
 """How long a task that has failed before must run, until its data counts as healthy."""
 
 
-def spec_of(service: ServiceSpec, volume: ReplicatedVolume) -> ReplicatedVolumeSpec | None:
+def spec_of_volume(service: ServiceSpec, volume: ReplicatedVolume) -> ReplicatedVolumeSpec | None:
     """Return what svc.yml asks of the volume; None if it is retired, or svc.yml lacks its path.
 
     If svc.yml asks for a local volume at that path, its settings apply to this replicated volume.
@@ -65,7 +65,7 @@ def spec_of(service: ServiceSpec, volume: ReplicatedVolume) -> ReplicatedVolumeS
     return None
 
 
-def stamp(now: float) -> str:
+def snapshot_timestamp(now: float) -> str:
     """Return the time in the form that snapshot names use, such as "20270104-190000" (UTC)."""
     return f"{datetime.fromtimestamp(now, UTC):%Y%m%d-%H%M%S}"
 
@@ -76,16 +76,16 @@ def is_known_good(ledger: Ledger, volume: ReplicatedVolume, now: float) -> bool:
     The schedule pauses otherwise. A snapshot of damaged data must not displace a good snapshot.
     """
     pod = ledger.pods.get(volume.pod)
-    if pod is None or volume.id not in pod.mounted:
+    if pod is None or volume.id not in pod.mounted_replicated_ids:
         return False
-    if is_down(ledger, pod) or is_recent(pod):
+    if is_down(ledger, pod) or is_recently_restarted(pod):
         return False
     measurement = ledger.observed.evidence.volumes.get(volume.id)
     fault = measurement.fault if measurement is not None else None
     if fault is not None and fault.kind != NO_SPACE:
         return False
     for task in pod.tasks:
-        if task.running and (not task.failures or abs(now - task.since) >= STEADY_SECONDS):
+        if task.running and (not task.failure_count or abs(now - task.since) >= STEADY_SECONDS):
             return True
     return False
 
@@ -93,22 +93,22 @@ def is_known_good(ledger: Ledger, volume: ReplicatedVolume, now: float) -> bool:
 # -- 1. what the record asks for ------------------------------------------------------------------
 
 
-def brought_up_to_date(ledger: Ledger, volume: ReplicatedVolume, now: float) -> ReplicatedVolume:
+def refreshed_record(ledger: Ledger, volume: ReplicatedVolume, now: float) -> ReplicatedVolume:
     """Return the record, updated from the state of its instance and from its snapshot schedule."""
     if is_half_copy(volume):  # A move was copying data into the volume.
-        return given_up(ledger, volume)
+        return marked_if_abandoned(ledger, volume)
     if volume.left is not None:
         return _refreshed_retired(ledger, volume, volume.left, now)
     pod = ledger.pods.get(volume.pod)
     awaits_first_use = volume.created and not volume.used
-    if awaits_first_use and pod is not None and volume.id in pod.mounted:
+    if awaits_first_use and pod is not None and volume.id in pod.mounted_replicated_ids:
         has_running_task = any(task.state is TaskState.RUNNING for task in pod.tasks)
         volume = replace(volume, used=has_running_task)
     return _with_scheduled_snapshots(ledger, volume, now)
 
 
 def _refreshed_retired(
-    ledger: Ledger, volume: ReplicatedVolume, retirement: Left, now: float
+    ledger: Ledger, volume: ReplicatedVolume, retirement: VolumeRetirement, now: float
 ) -> ReplicatedVolume:
     """Return the updated record of a retired volume.
 
@@ -117,11 +117,11 @@ def _refreshed_retired(
     """
     if volume.is_found:
         if runs_on_local_volumes(ledger, volume.pod):
-            return replace(volume, left=replace(retirement, reason=OLDER))
-        if is_removed(ledger, volume.pod):
+            return replace(volume, left=replace(retirement, reason=HAS_OLDER_DATA))
+        if is_removed_instance(ledger, volume.pod):
             return replace(volume, left=replace(retirement, reason=INSTANCE_REMOVED))
     # Cancel the pending scheduled snapshots, and add the time of the retirement if it is missing.
-    manual_snapshots = tuple(name for name in volume.take if not name.startswith(SCHEDULED))
+    manual_snapshots = tuple(name for name in volume.take if not name.startswith(SCHEDULED_PREFIX))
     if retirement.at and manual_snapshots == volume.take:
         return volume
     return replace(volume, take=manual_snapshots, left=replace(retirement, at=retirement.at or now))
@@ -131,11 +131,11 @@ def _with_scheduled_snapshots(
     ledger: Ledger, volume: ReplicatedVolume, now: float
 ) -> ReplicatedVolume:
     """Return the record with a due snapshot added to `take`, or surplus ones added to `drop`."""
-    spec = spec_of(ledger.service, volume)
+    spec = spec_of_volume(ledger.service, volume)
     image = ledger.replicas.image_of(volume)
     if spec is None or spec.snapshots is None or image is None or not volume.used:
         return volume
-    is_snapshot_pending = any(name.startswith(SCHEDULED) for name in volume.take)
+    is_snapshot_pending = any(name.startswith(SCHEDULED_PREFIX) for name in volume.take)
     # Old snapshots are removed after the pending one was taken. But if the image has reached its
     # limit, the pending snapshot needs a removal first.
     if is_snapshot_pending and len(image.snapshots) < MOST_SNAPSHOTS:
@@ -147,10 +147,14 @@ def _with_scheduled_snapshots(
     if not is_known_good(ledger, volume, now):
         return volume
     if not is_snapshot_pending and now >= next_time(spec.snapshots.schedule, last_scheduled_at):
-        return replace(volume, take=(*volume.take, SCHEDULED + stamp(now)), scheduled=now)
+        return replace(
+            volume, take=(*volume.take, SCHEDULED_PREFIX + snapshot_timestamp(now)), scheduled=now
+        )
 
     oldest_first = sorted(image.snapshots, key=lambda snapshot: (snapshot.at, snapshot.name))
-    scheduled = [snapshot.name for snapshot in oldest_first if snapshot.name.startswith(SCHEDULED)]
+    scheduled = [
+        snapshot.name for snapshot in oldest_first if snapshot.name.startswith(SCHEDULED_PREFIX)
+    ]
     surplus = scheduled[: -spec.snapshots.keep]
     names_without_duplicates = dict.fromkeys((*volume.drop, *surplus))
     return replace(volume, drop=tuple(names_without_duplicates))
@@ -195,7 +199,7 @@ def _create_request(
     ledger: Ledger, volume: ReplicatedVolume, framework_id: str
 ) -> requests.Create | None:
     """Return the request that creates the image; None if no instance or move needs the image."""
-    if volume.left is not None and not is_target(ledger, volume):
+    if volume.left is not None and not is_target_of_move(ledger, volume):
         return None
     return requests.Create(
         volume_id=volume.id,
@@ -228,7 +232,7 @@ def _size_and_snapshot_requests(
     ledger: Ledger, volume: ReplicatedVolume, image: ImageState, now: float
 ) -> Iterator[requests.Change]:
     """Yield all due requests for a usable image of this framework, the most urgent first."""
-    spec = spec_of(ledger.service, volume)
+    spec = spec_of_volume(ledger.service, volume)
     if spec is not None:
         size_mb = wanted_size(ledger, volume.pod, spec)
         if size_mb > volume.size_mb:
@@ -240,7 +244,7 @@ def _size_and_snapshot_requests(
         if name not in needed_for_clones:
             yield requests.RemoveSnapshot(volume.id, name, _time_of_snapshot(image, name))
     for name in volume.take:
-        if not name.startswith(SCHEDULED) or is_known_good(ledger, volume, now):
+        if not name.startswith(SCHEDULED_PREFIX) or is_known_good(ledger, volume, now):
             yield requests.TakeSnapshot(volume.id, name)
 
     if image.has_parent:  # The image is a clone, and needs its own copy of the parent's data.
@@ -272,13 +276,13 @@ def _may_be_mounted(ledger: Ledger, volume: ReplicatedVolume, now: float) -> boo
     if may_conversion_be_unmounting(ledger, volume, UNMOUNT_WAIT_SECONDS, now):
         return True
     storage_usable_since = ledger.replicas.storages[volume.storage].since
-    for retired_id in ledger.index.left_by(volume.pod):
+    for retired_id in ledger.index.retired_of(volume.pod):
         retired = ledger.retired[retired_id]  # a reservation that the instance has left
-        if is_stuck(ledger, retired, storage_usable_since, now):
+        if is_kill_stuck(ledger, retired, storage_usable_since, now):
             continue
-        if volume.id not in retired.former.mounted:
+        if volume.id not in retired.former_record.mounted_replicated_ids:
             continue
-        for task in retired.former.tasks:
+        for task in retired.former_record.tasks:
             has_just_ended = task.dead and 0 <= now - task.since < UNMOUNT_WAIT_SECONDS
             if task.live or has_just_ended:
                 return True

@@ -22,7 +22,7 @@ from holdfast.service.instance_names import type_of
 from holdfast.service.model import EncryptionSpec, ReplicatedVolumeSpec
 
 
-def asked_for(
+def wanted_encryption(
     ledger: Ledger, instance: str, volume_spec: ReplicatedVolumeSpec
 ) -> EncryptionSpec | None:
     """Return the encryption that a new volume of the instance must have; None for a plain volume.
@@ -50,7 +50,7 @@ def with_requested_key(
         # The volume is a clone from another service. Its original is known only after its
         # creation, and `with_inherited_key` requests the key then.
         return replace(volume, encryption=Encryption(wanted.secret, new=False))
-    ledger.key_orders.append(KeepKey(volume.id, ledger.service.name, wanted.secret))
+    ledger.key_effects.append(KeepKey(volume.id, ledger.service.name, wanted.secret))
     return replace(volume, encryption=Encryption(wanted.secret, new=True))
 
 
@@ -65,7 +65,7 @@ def _with_key_of_original(
     encryption = _encryption_of_snapshot(ledger, source)
     if encryption is not None and (encryption.identifier or not encryption.secret):
         identifier = encryption.identifier if encryption.secret else ""
-        ledger.key_orders.append(
+        ledger.key_effects.append(
             KeepKey(clone.id, ledger.service.name, encryption.secret, identifier, encryption.origin)
         )
     return replace(clone, encryption=encryption)
@@ -81,8 +81,10 @@ def _encryption_of_snapshot(ledger: Ledger, source: Source) -> Encryption | None
     if original_id in replicas.volumes:
         original = replicas.volumes[original_id].encryption
     else:  # The original has no record, so only its claim describes it.
-        _, image = replicas.foreign()[original_id]
-        original = in_claim(original_id, image.claim) if image.claim is not None else None
+        _, image = replicas.unrecorded_images()[original_id]
+        original = (
+            encryption_in_claim(original_id, image.claim) if image.claim is not None else None
+        )
     if original is None:
         return None
     identifier = original.identifier
@@ -101,7 +103,7 @@ def key_name_for_claim(volume: ReplicatedVolume) -> KeyName | None:
     return KeyName(encryption.origin or volume.id, encryption.secret)
 
 
-def in_claim(volume_id: str, claim: Claim) -> Encryption | None:
+def encryption_in_claim(volume_id: str, claim: Claim) -> Encryption | None:
     """Return the encryption that a claim describes; None for a plain volume.
 
     A volume with a file system may have been used, so it does not count as new.
@@ -136,7 +138,7 @@ def with_inherited_key(ledger: Ledger, volume: ReplicatedVolume, claim: Claim) -
     executor has proven it.
     """
     encryption = volume.encryption
-    claimed = in_claim(volume.id, claim)
+    claimed = encryption_in_claim(volume.id, claim)
     if encryption is None or claimed is None or volume.foreign:
         return volume
     if not claim.complete or not claimed.origin:
@@ -145,7 +147,7 @@ def with_inherited_key(ledger: Ledger, volume: ReplicatedVolume, claim: Claim) -
         encryption = replace(encryption, origin=claimed.origin)
     needs_copy = bool(encryption.origin) and not encryption.secret and not volume.destroy
     if needs_copy and volume.id not in ledger.keys.known:
-        ledger.key_orders.append(KeepKey(volume.id, ledger.service.name, origin=encryption.origin))
+        ledger.key_effects.append(KeepKey(volume.id, ledger.service.name, origin=encryption.origin))
     return replace(volume, encryption=encryption)
 
 
@@ -158,5 +160,5 @@ def drop_key(ledger: Ledger, volume_id: str) -> None:
     key = ledger.keys.known.get(volume_id)
     if key is None or key.service != ledger.service.name:
         return
-    is_shared = not key.secret and bool(ledger.keys.sharing(volume_id))
-    ledger.key_orders.append(DropKey(volume_id, shred=is_shared))
+    is_shared = not key.secret and bool(ledger.keys.volumes_sharing_key(volume_id))
+    ledger.key_effects.append(DropKey(volume_id, shred=is_shared))

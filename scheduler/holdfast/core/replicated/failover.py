@@ -15,15 +15,15 @@ from immutables import Map
 
 from holdfast.agent.ceph.rules.faults import Fault, StorageError, error_in
 from holdfast.core.errors import Conflict
-from holdfast.core.instances.availability import away_since
-from holdfast.core.instances.replace import has_served, known_pod, origin_of
+from holdfast.core.instances.availability import agent_away_since
+from holdfast.core.instances.replace import has_served, origin_of, require_pod
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.task_records import Task
-from holdfast.core.replicated.near_copy import pass_over
+from holdfast.core.replicated.near_copy import avoid_agent_for_attaches
 from holdfast.mesos.messages import TaskState
 from holdfast.service.hostnames import hostname_warning
 from holdfast.service.instance_names import task_id
@@ -55,17 +55,17 @@ def agent_to_leave(
     Raise `Conflict` if the instance cannot fail over, or if it seems to run and `force` is False.
     The keys of `unreachable_since` are the ids of the unreachable agents.
     """
-    pod = known_pod(ledger, name)
-    if not pod.replicated:
+    pod = require_pod(ledger, name)
+    if not pod.replicated_volume_ids:
         raise Conflict(
             f"{name} has no replicated volume, so its data cannot follow it. Nothing was"
             " changed. `holdfast recover` tells what can be done"
         )
-    if ledger.rank(name) is None:
+    if ledger.position_if_wanted(name) is None:
         raise Conflict(f"{name} is being decommissioned. Nothing was changed")
     if pod.reservation is None:
         raise Conflict(f"{name} has no agent to leave. `holdfast explain {name}` tells why")
-    seems_to_run = pod.has_live_tasks and away_since(pod, unreachable_since) is None
+    seems_to_run = pod.has_live_tasks and agent_away_since(pod, unreachable_since) is None
     if seems_to_run and not force:
         raise Conflict(
             f"{name} runs on {pod.reservation.hostname}, as far as Mesos knows. Nothing was"
@@ -93,8 +93,8 @@ def fail_over(ledger: Ledger, name: str, why: str, new_id: Callable[[], str], no
             pod,
             reservation=None,
             tasks=tasks,
-            moved=origin_of(pod) if peers_know_address else pod.moved,
-            restart=None,
+            address_before_move=origin_of(pod) if peers_know_address else pod.address_before_move,
+            pending_restart=None,
             replace_at=None,
         )
     )
@@ -122,8 +122,10 @@ def _task_after_failover(
         task,
         id=task_id(ledger.service.name, pod.name, task.name, new_id()),
         ready=False,
-        not_before=min(task.not_before, now),  # Its failures still count, but it has no backoff.
-        mount=None,
+        backoff_ends_at=min(
+            task.backoff_ends_at, now
+        ),  # Its failures still count, but it has no backoff.
+        mount_state=None,
         fenced=(),
         ip=None,
     )
@@ -160,7 +162,7 @@ class AttachFailureHandler:
                 continue
             self._handled_executors[pod.name] = pod.executor_id
             failed_instances.append(pod.name)
-            is_wanted = self._ledger.rank(pod.name) is not None
+            is_wanted = self._ledger.position_if_wanted(pod.name) is not None
             if is_wanted and error.fault not in _FAULTS_OF_THE_VOLUME:
                 self._try_another_agent(pod, error, now)
         return failed_instances
@@ -169,7 +171,7 @@ class AttachFailureHandler:
         """Avoid the instance's agent for a while, and fail the instance over."""
         assert pod.reservation is not None
         why_avoided = f"it could not attach a volume: {error.text}"
-        pass_over(self._ledger, pod.reservation.agent_id, why_avoided, now)
+        avoid_agent_for_attaches(self._ledger, pod.reservation.agent_id, why_avoided, now)
         why = f"{pod.reservation.hostname} could not attach its volume: {error.text}"
         message = fail_over(self._ledger, pod.name, why, self._new_id, now)
         self._outbox.log(f"{message}. {why}")
@@ -177,13 +179,15 @@ class AttachFailureHandler:
 
 def _attach_error(pod: Pod) -> StorageError | None:
     """Return the volume driver's error if it has failed the instance's last launch; else None."""
-    if not pod.replicated or not _has_ended_on_its_agent(pod):
+    if not pod.replicated_volume_ids or not _has_ended_on_its_agent(pod):
         return None
-    last_launch_at = max((task.launched for task in pod.tasks), default=0.0)
+    last_launch_at = max((task.launched_at for task in pod.tasks), default=0.0)
     for task in pod.tasks:
-        if task.launched != last_launch_at:
+        if task.launched_at != last_launch_at:
             continue
-        if task.failed is None or task.failed.at < task.since:  # This launch has not failed.
+        if (
+            task.last_failure is None or task.last_failure.at < task.since
+        ):  # This launch has not failed.
             continue
         if error := launch_error(task):
             return error
@@ -192,10 +196,12 @@ def _attach_error(pod: Pod) -> StorageError | None:
 
 def _encryption_error(ledger: Ledger, pod: Pod) -> StorageError | None:
     """Return an error if the last launch has shown that the agent's kernel cannot encrypt."""
-    faults = (encryption.fault for _, encryption in ledger.replicas.encrypted(pod.mounted))
+    faults = (
+        encryption.fault for _, encryption in ledger.replicas.encrypted(pod.mounted_replicated_ids)
+    )
     if CANNOT_ENCRYPT not in faults or not _has_ended_on_its_agent(pod):
         return None
-    failures = [task.failed for task in pod.tasks if task.failed]
+    failures = [task.last_failure for task in pod.tasks if task.last_failure]
     if not failures:
         return StorageError(Fault.AGENT, "its kernel cannot encrypt")
     last_failure = max(failures, key=lambda failure: failure.at)
@@ -209,7 +215,7 @@ def _has_ended_on_its_agent(pod: Pod) -> bool:
 
 def launch_error(task: Task) -> StorageError | None:
     """Return the volume driver's error if it has caused the task's last failure; else None."""
-    failure = task.failed
+    failure = task.last_failure
     if failure is None or failure.kind is not FailureKind.NOT_STARTED:
         return None
     return driver_error(failure.text)

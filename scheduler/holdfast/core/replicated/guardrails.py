@@ -12,7 +12,7 @@ of an operator overrules a breach.
 from collections.abc import Iterator, Mapping
 
 from holdfast.agent.ceph.rules.requests import Source
-from holdfast.core.placement.guardrails import no_new_volumes
+from holdfast.core.placement.guardrails import new_volumes_breach
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.replicated import Replicas, ReplicatedVolume
 from holdfast.service.model import PodSpec, ServiceSpec
@@ -23,12 +23,12 @@ _DOMAINS_WITHIN_A_ZONE = ("osd", "host", "chassis")
 """Ceph's failure domains with which all copies of a block may be in one zone."""
 
 
-def forbidden_volumes(ledger: Ledger, spec: PodSpec) -> Breach | None:
+def pod_volumes_breach(ledger: Ledger, spec: PodSpec) -> Breach | None:
     """Return the breach that forbids new volumes for a pod type, be they local or replicated."""
     guardrails = ledger.guardrails
     if not guardrails.applies:
         return None
-    if breach := no_new_volumes(guardrails, spec):
+    if breach := new_volumes_breach(guardrails, spec):
         return breach
     for volume_spec in spec.replicated_volumes:
         if breach := _first_pool_breach(ledger, volume_spec.storage):
@@ -36,7 +36,7 @@ def forbidden_volumes(ledger: Ledger, spec: PodSpec) -> Breach | None:
     return None
 
 
-def forbidden_volume(
+def volume_creation_breach(
     ledger: Ledger, storage: str, encrypted: bool, source: Source | None = None
 ) -> Breach | None:
     """Return the breach that forbids a new volume in the storage class `storage`.
@@ -50,22 +50,22 @@ def forbidden_volume(
         text = f"class {guardrails.class_name} requires encryption, which the volume lacks"
         return Breach(Rule.ENCRYPTION_AT_REST, text)
     if source is not None and source.service.strip("/") != ledger.service.name.strip("/"):
-        breach = forbidden_clone(guardrails, source.service, storage, ledger.classes)
+        breach = clone_breach(guardrails, source.service, storage, ledger.data_classes)
         if breach is not None:
             return breach
     return _first_pool_breach(ledger, storage)
 
 
-def forbidden_return(ledger: Ledger, volume: ReplicatedVolume) -> Breach | None:
+def volume_return_breach(ledger: Ledger, volume: ReplicatedVolume) -> Breach | None:
     """Return the breach that forbids a start on this old volume, or on a clone of its snapshot."""
-    breach = forbidden_volume(ledger, volume.storage, volume.encryption is not None)
+    breach = volume_creation_breach(ledger, volume.storage, volume.encryption is not None)
     if breach is None and volume.foreign:
         # Another installation with this service's name may have had another data class.
-        return forbidden_clone(ledger.guardrails, ledger.service.name, volume.storage, {})
+        return clone_breach(ledger.guardrails, ledger.service.name, volume.storage, {})
     return breach
 
 
-def forbidden_clones(
+def clone_breach_messages(
     guardrails: Guardrails, spec: ServiceSpec, data_classes: Mapping[str, str]
 ) -> Iterator[str]:
     """Yield a message for each forbidden clone that the svc.yml of a new service asks for.
@@ -77,12 +77,12 @@ def forbidden_clones(
             clone = volume_spec.clone
             if clone is None:
                 continue
-            breach = forbidden_clone(guardrails, clone.service, volume_spec.storage, data_classes)
+            breach = clone_breach(guardrails, clone.service, volume_spec.storage, data_classes)
             if breach is not None:
                 yield f"pods.{pod_spec.type}: {breach}"
 
 
-def forbidden_clone(
+def clone_breach(
     guardrails: Guardrails, source_service: str, storage: str, data_classes: Mapping[str, str]
 ) -> Breach | None:
     """Return the breach that forbids a clone of the data of `source_service`.
@@ -105,7 +105,7 @@ def forbidden_clone(
     return guardrails.reads(description, source_name, possible_classes or [guardrails.class_name])
 
 
-def of_pool(guardrails: Guardrails, replicas: Replicas, storage: str) -> Iterator[Breach]:
+def pool_breaches(guardrails: Guardrails, replicas: Replicas, storage: str) -> Iterator[Breach]:
     """Yield the breaches of a storage class whose pool has too few copies or zones.
 
     Yield nothing until Ceph has reported the state of the pool.
@@ -137,4 +137,4 @@ def of_pool(guardrails: Guardrails, replicas: Replicas, storage: str) -> Iterato
 
 
 def _first_pool_breach(ledger: Ledger, storage: str) -> Breach | None:
-    return next(of_pool(ledger.guardrails, ledger.replicas, storage), None)
+    return next(pool_breaches(ledger.guardrails, ledger.replicas, storage), None)

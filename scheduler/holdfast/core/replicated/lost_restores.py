@@ -16,11 +16,11 @@ from collections.abc import Container, Iterator
 from dataclasses import replace
 
 from holdfast.core.records.causes import Cause, CauseCode
-from holdfast.core.records.groups import returns_alone
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import Replicas, ReplicatedVolume
-from holdfast.core.replicated.copies import is_half_copy, retired_local_volume_ids
+from holdfast.core.records.restore_groups import can_return_alone
+from holdfast.core.replicated.move_copies import is_half_copy, retired_local_volume_ids
 
 _HELD_SUBJECT = "lost"
 """The stored subject that distinguishes `UNDECIDED` from other causes with the same code."""
@@ -38,7 +38,7 @@ def is_rebuilt(pod: Pod) -> bool:
 
     Such a record is recognized by being bare: it has no volume, task, hook or replacement.
     """
-    return not (pod.replicated or pod.tasks or pod.hook or pod.replaced)
+    return not (pod.replicated_volume_ids or pod.tasks or pod.pending_hook or pod.predecessor)
 
 
 def is_held(volume: ReplicatedVolume) -> bool:
@@ -49,7 +49,7 @@ def is_held(volume: ReplicatedVolume) -> bool:
     return reason.code is CauseCode.VOLUME_RESTORED and reason.subject == _HELD_SUBJECT
 
 
-def was_being_filled(replicas: Replicas, volume: ReplicatedVolume) -> bool:
+def was_restore_target(replicas: Replicas, volume: ReplicatedVolume) -> bool:
     """Return whether the volume's last launch was meant to restore a backup into it.
 
     Such a volume may be empty, and nothing in its claim shows whether the restore has ended.
@@ -58,14 +58,14 @@ def was_being_filled(replicas: Replicas, volume: ReplicatedVolume) -> bool:
     return image is not None and image.claim is not None and image.claim.is_for_restore
 
 
-def hold_back(ledger: Ledger) -> Iterator[str]:
+def hold_doubtful_volumes(ledger: Ledger) -> Iterator[str]:
     """Hold the found volumes of rebuilt instances that are in doubt. Yield a warning for each.
 
     The hold is stored, because the evidence for it can disappear: it may be the unfinished restore
     of another instance.
     """
     unplaced_pods = [pod for pod in ledger.pods.values() if is_rebuilt(pod) and not pod.reservation]
-    wanted_pods = [pod for pod in unplaced_pods if ledger.rank(pod.name) is not None]
+    wanted_pods = [pod for pod in unplaced_pods if ledger.position_if_wanted(pod.name) is not None]
     if not wanted_pods:
         return
     types_in_restore = {pod.type for pod in ledger.pods.values() if _is_being_restored(ledger, pod)}
@@ -96,7 +96,7 @@ def _is_in_doubt(ledger: Ledger, pod: Pod, types_in_restore: Container[str]) -> 
         return True
     if _forgotten_newest_volume(ledger, pod.name) is not None:
         return True
-    if returns_alone(ledger.service.pod(pod.type)):
+    if can_return_alone(ledger.service.pod(pod.type)):
         return _is_being_restored(ledger, pod)
     # The instances are copies of each other, so the restore of one concerns all of them.
     return pod.type in types_in_restore
@@ -122,7 +122,7 @@ def why_undecided(ledger: Ledger, instance: str) -> str | None:
     restore_target_ids = []
     previous_ids = []
     for volume in _newest_first(candidates):
-        if was_being_filled(ledger.replicas, volume):
+        if was_restore_target(ledger.replicas, volume):
             restore_target_ids.append(volume.id)
         else:
             previous_ids.append(volume.id)
@@ -185,5 +185,7 @@ def _is_being_restored(ledger: Ledger, pod: Pod) -> bool:
     if is_rebuilt(pod):
         newest = _newest_volume(ledger, pod.name)
         if newest is not None:
-            return was_being_filled(ledger.replicas, newest)
-    return pod.source is not None  # `source` is the backup that the instance is filled from.
+            return was_restore_target(ledger.replicas, newest)
+    return (
+        pod.restore_source is not None
+    )  # `source` is the backup that the instance is filled from.

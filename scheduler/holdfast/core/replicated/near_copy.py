@@ -54,7 +54,7 @@ class Distance(IntEnum):
 # -- the distance to the data ---------------------------------------------------------------------
 
 
-def host_of(pool: PoolState, machine: Machine) -> HostCopy | None:
+def ceph_host_of(pool: PoolState, machine: Machine) -> HostCopy | None:
     """Return Ceph's entry for the machine; None if the machine is no host of the pool.
 
     A match by name has priority over a match by address. Ceph knows hosts by their short names.
@@ -70,12 +70,12 @@ def host_of(pool: PoolState, machine: Machine) -> HostCopy | None:
     return None
 
 
-def zone_of(pool: PoolState, machine: Machine) -> str:
+def ceph_zone_of(pool: PoolState, machine: Machine) -> str:
     """Return the machine's zone in Ceph; "" if it has none.
 
     If Ceph has no zone for the machine, its Mesos zone counts, provided that Ceph knows that name.
     """
-    host = host_of(pool, machine)
+    host = ceph_host_of(pool, machine)
     if host is not None and host.zone:
         return host.zone
     if machine.zone and machine.zone in pool.zones:
@@ -90,14 +90,14 @@ def distance(pool: PoolState | None, machine: Machine) -> Distance:
     """
     if pool is None:
         return Distance.ELSEWHERE
-    host = host_of(pool, machine)
+    host = ceph_host_of(pool, machine)
     if host is not None and host.share >= 1:
         return Distance.HOST
-    zone_share = pool.zones.get(zone_of(pool, machine), 0)
+    zone_share = pool.zones.get(ceph_zone_of(pool, machine), 0)
     return Distance.ZONE if zone_share >= 1 else Distance.ELSEWHERE
 
 
-def nearness_in_words(replicas: Replicas, storage: str, machine: Machine) -> str:
+def describe_nearest_copy(replicas: Replicas, storage: str, machine: Machine) -> str:
     """Return a sentence for `holdfast explain` on where the machine's nearest copy is."""
     pool = _pool_of(replicas, storage)
     if pool is None:
@@ -106,25 +106,25 @@ def nearness_in_words(replicas: Replicas, storage: str, machine: Machine) -> str
         case Distance.HOST:
             return f"{machine.hostname} has a whole copy"
         case Distance.ZONE:
-            return f"zone {zone_of(pool, machine)} has a whole copy"
+            return f"zone {ceph_zone_of(pool, machine)} has a whole copy"
         case Distance.ELSEWHERE:
-            host = host_of(pool, machine)
+            host = ceph_host_of(pool, machine)
             share = f"; it has {host.share:.0%} of one" if host is not None and host.share else ""
             return f"neither {machine.hostname} nor its zone has a whole copy{share}"
 
 
-def too_far(replicas: Replicas, spec: PodSpec, machine: Machine) -> Refusal | None:
+def near_replica_refusal(replicas: Replicas, spec: PodSpec, machine: Machine) -> Refusal | None:
     """Return the refusal if `near-replica: require` forbids the machine; otherwise None."""
     for volume in spec.replicated_volumes:
         if volume.near_replica is not NearReplica.REQUIRE:
             continue
         if distance(_pool_of(replicas, volume.storage), machine) is Distance.ELSEWHERE:
-            description = nearness_in_words(replicas, volume.storage, machine)
+            description = describe_nearest_copy(replicas, volume.storage, machine)
             return Refusal(RULE, f"near-replica is `require`, and {description}")
     return None
 
 
-def remoteness(replicas: Replicas, spec: PodSpec, machine: Machine) -> int:
+def distance_to_copies(replicas: Replicas, spec: PodSpec, machine: Machine) -> int:
     """Return the sum of the distances of all volumes that want a near copy; 0 is best."""
     total = 0
     for volume in spec.replicated_volumes:
@@ -142,29 +142,29 @@ def _pool_of(replicas: Replicas, storage: str) -> PoolState | None:
 # -- avoided agents -------------------------------------------------------------------------------
 
 
-def pass_over(ledger: Ledger, agent_id: str, why: str, now: float) -> None:
+def avoid_agent_for_attaches(ledger: Ledger, agent_id: str, why: str, now: float) -> None:
     """Avoid the agent for replicated volumes for a while, and drop expired entries of others."""
     records = ledger.replicated
-    records.unfit = {
+    records.unfit_agents = {
         other_id: entry
-        for other_id, entry in records.unfit.items()
-        if is_doubted(ledger, other_id, now)
+        for other_id, entry in records.unfit_agents.items()
+        if was_avoided_lately(ledger, other_id, now)
     }
-    records.unfit[agent_id] = now, why
+    records.unfit_agents[agent_id] = now, why
 
 
-def is_doubted(ledger: Ledger, agent_id: str, now: float) -> bool:
+def was_avoided_lately(ledger: Ledger, agent_id: str, now: float) -> bool:
     """Return whether the agent was avoided lately, so that other agents are tried first."""
-    entry = ledger.replicated.unfit.get(agent_id)
+    entry = ledger.replicated.unfit_agents.get(agent_id)
     if entry is None:
         return False
     avoided_at, _ = entry
     return now - avoided_at < TRIED_LAST_SECONDS
 
 
-def unfit(ledger: Ledger, agent_id: str, now: float) -> Refusal | None:
+def avoided_agent_refusal(ledger: Ledger, agent_id: str, now: float) -> Refusal | None:
     """Return the refusal if the agent gets no replicated volume at present; otherwise None."""
-    entry = ledger.replicated.unfit.get(agent_id)
+    entry = ledger.replicated.unfit_agents.get(agent_id)
     if entry is None:
         return None
     avoided_at, why = entry

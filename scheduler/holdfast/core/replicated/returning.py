@@ -9,16 +9,16 @@ that it has used at the same time return too, where that is possible. The others
 record has `left` if the volume is retired.
 """
 
-from holdfast.core.instances.homes import former_replicated
-from holdfast.core.records.groups import why_too_few
+from holdfast.core.instances.homes import replicated_before_restore
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import Replicas, ReplicatedVolume
+from holdfast.core.records.restore_groups import why_group_cannot_return
 from holdfast.core.records.stored_service import StoredService
-from holdfast.core.replicated.supply import why_missing
+from holdfast.core.replicated.supply import why_image_missing
 from holdfast.service.model import PodSpec
 
 
-def returning_with(
+def volumes_returning_with(
     replicas: Replicas, volume: ReplicatedVolume, snapshot: str = ""
 ) -> list[ReplicatedVolume]:
     """Return `volume`, followed by the volumes that return with it.
@@ -44,34 +44,38 @@ def returning_with(
     return returning
 
 
-def staying(replicas: Replicas, volume: ReplicatedVolume, snapshot: str = "") -> list[str]:
+def ids_of_staying_volumes(
+    replicas: Replicas, volume: ReplicatedVolume, snapshot: str = ""
+) -> list[str]:
     """Return the ids of the instance's volumes that keep their present data if `volume` returns."""
-    replaced_paths = {returning.path for returning in returning_with(replicas, volume, snapshot)}
+    replaced_paths = {
+        returning.path for returning in volumes_returning_with(replicas, volume, snapshot)
+    }
     present_volumes = _volumes_in_use(replicas, volume.pod)
     return [present.id for present in present_volumes if present.path not in replaced_paths]
 
 
-def before_restore(service: StoredService, pod: Pod, spec: PodSpec) -> str:
+def volume_id_before_restore(service: StoredService, pod: Pod, spec: PodSpec) -> str:
     """Return the id of a volume with the instance's data from before the restore of a backup.
 
     Return "" if there is none, or if a return to it is impossible. The instances that were restored
     together can only return together, so all their previous volumes must be intact.
     """
     replicas = service.replicas
-    volume = former_replicated(replicas.volumes.values(), pod.name)
+    volume = replicated_before_restore(replicas.volumes.values(), pod.name)
     if volume is None:
         return ""
-    volume_by_instance = replicas.left_with(volume)
+    volume_by_instance = replicas.retired_together_with(volume)
     if not all(_is_intact(replicas, member) for member in volume_by_instance.values()):
         return ""
-    if why_too_few(spec, volume_by_instance, pod.name):
+    if why_group_cannot_return(spec, volume_by_instance, pod.name):
         return ""
     return volume.id
 
 
 def _is_intact(replicas: Replicas, volume: ReplicatedVolume) -> bool:
     """Return whether the volume is neither being destroyed, nor missing, nor only partly filled."""
-    if volume.destroy or why_missing(replicas, volume):
+    if volume.destroy or why_image_missing(replicas, volume):
         return False
     return volume.left is None or not volume.left.partial
 

@@ -27,19 +27,23 @@ from holdfast.agent.ceph.rules.state import ImageState, PoolState, StorageState,
 from holdfast.core.effects import AskStorage
 from holdfast.core.events import StorageAnswered
 from holdfast.core.outbox import Outbox
-from holdfast.core.records.kept_kind import has_storages
+from holdfast.core.records.kept_volume_kind import storage_classes_of
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.replicated import ReplicatedVolume, StorageSeen, Trouble
-from holdfast.core.replicated.adoption import drop_rebuild_counts, matters, update_record_from_claim
-from holdfast.core.replicated.changes import brought_up_to_date, next_change, record_after_change
-from holdfast.core.replicated.copies import why_in_doubt
+from holdfast.core.records.replicated import ObservedStorage, ReplicatedVolume, StorageFailure
+from holdfast.core.replicated.changes import next_change, record_after_change, refreshed_record
+from holdfast.core.replicated.claim_corrections import (
+    drop_rebuild_counts,
+    is_relevant_image,
+    update_record_from_claim,
+)
 from holdfast.core.replicated.encryption import drop_key
 from holdfast.core.replicated.failover import AttachFailureHandler
-from holdfast.core.replicated.guardrails import forbidden_volume
-from holdfast.core.replicated.hanging import is_full
-from holdfast.core.replicated.lost_restores import hold_back
-from holdfast.core.replicated.search import LostVolumeSearch, classes_of
-from holdfast.core.replicated.supply import supply, why_missing
+from holdfast.core.replicated.guardrails import volume_creation_breach
+from holdfast.core.replicated.hanging_writes import is_pool_full
+from holdfast.core.replicated.lost_restores import hold_doubtful_volumes
+from holdfast.core.replicated.move_copies import why_newest_data_may_be_elsewhere
+from holdfast.core.replicated.search import LostVolumeSearch, allowed_storage_classes
+from holdfast.core.replicated.supply import supply_volumes, why_image_missing
 from holdfast.service.model import PodSpec
 
 INSPECT_SECONDS = 20.0
@@ -51,7 +55,7 @@ RETRY_SECONDS = 5.0
 RESPONSE_SECONDS = 15.0
 """A slower response to an inspection is dated this long after its request: it may be that old."""
 
-INSPECTION_LOST_SECONDS = 120.0
+INSPECTION_TIMEOUT_SECONDS = 120.0
 """After this time without a response, an inspection counts as failed."""
 
 CHANGE_TIMEOUT_SECONDS = 300.0
@@ -91,7 +95,7 @@ class _PendingRequest:
     @property
     def timeout_seconds(self) -> float:
         if isinstance(self.request, requests.Inspect):
-            return INSPECTION_LOST_SECONDS
+            return INSPECTION_TIMEOUT_SECONDS
         if isinstance(self.request, _SLOW_CHANGES):
             return SLOW_CHANGE_TIMEOUT_SECONDS
         return CHANGE_TIMEOUT_SECONDS
@@ -115,9 +119,9 @@ class StorageRunner:
         """The volumes' records, and the last observed state of their storages."""
         self._storages_in_use = _storages_in_use(ledger)
         """The storages that are inspected regularly. Without any, the runner does nothing."""
-        self._records.keep_storages(self._storages_in_use)
+        self._records.forget_storages_except(self._storages_in_use)
 
-        allowed_storages = classes_of(ledger.service.name, users_by_class)
+        allowed_storages = allowed_storage_classes(ledger.service.name, users_by_class)
         self._search = LostVolumeSearch(ledger, self._storages_in_use, allowed_storages)
         """Adds further storages to inspect, if the records were lost."""
         self._changed_instances = ledger.changes.follow() if self._storages_in_use else {}
@@ -143,18 +147,18 @@ class StorageRunner:
         """When all volumes are checked again for due changes."""
         self._attach_failed_at: dict[str, float] = {}
         """By instance name, when an attach has failed. A later inspection removes the entry."""
-        self.waiting: set[str] = set()
+        self.waiting_instances: set[str] = set()
         """The names of the instances whose start is decided again after the next response."""
 
     # -- calls from other parts of the core -------------------------------------------------------
 
-    def supply(self, instance: str, spec: PodSpec, now: float) -> str | None:
+    def ensure_volumes(self, instance: str, spec: PodSpec, now: float) -> str | None:
         """Request the missing volumes. Return why the instance cannot start; None if it can."""
         if not self._storages_in_use:
             return None
-        doubt = why_in_doubt(self._ledger, instance, spec)
+        doubt = why_newest_data_may_be_elsewhere(self._ledger, instance, spec)
         if doubt or spec.replicated_volumes or self._records.of_pod(instance):
-            self.waiting.add(instance)
+            self.waiting_instances.add(instance)
         if doubt:
             return doubt
         if not spec.replicated_volumes:
@@ -165,13 +169,13 @@ class StorageRunner:
             return "its volume could not be attached, so its storage is checked first"
 
         pod_before = self._ledger.pods.get(instance)
-        why = supply(self._ledger, instance, spec, self._new_id, now)
+        why = supply_volumes(self._ledger, instance, spec, self._new_id, now)
         if why is None and self._ledger.pods.get(instance) is not pod_before:
             # Other tasks may be due on that volume, so the caller must decide the start again.
             return "it continues with a volume that was found in its storage"
         return why
 
-    def has_answered(self, storage: str, since: float) -> bool:
+    def ensure_listed_since(self, storage: str, since: float) -> bool:
         """Return whether an inspection sent at or after `since` has listed the storage's images.
 
         If not, the next inspection becomes due immediately.
@@ -181,7 +185,7 @@ class StorageRunner:
         self._next_inspection_at.pop(storage, None)
         return False
 
-    def prepare(self, now: float) -> bool:
+    def handle_attach_failures(self, now: float) -> bool:
         """Handle failed attaches and a new framework id. Call this before starts are decided.
 
         Return whether an attach has newly failed.
@@ -203,11 +207,11 @@ class StorageRunner:
         for request_id, pending in list(self._pending.items()):
             if now - pending.sent_at > pending.timeout_seconds:
                 timeout = StorageAnswered(request_id, "", None, Fault.UNREACHABLE, "no answer")
-                self.answered(timeout, now)
+                self.on_response(timeout, now)
         self._send_due_inspections(now)
         self._send_due_changes(self._take_volumes_to_check(now), now)
 
-    def answered(self, event: StorageAnswered, now: float) -> None:
+    def on_response(self, event: StorageAnswered, now: float) -> None:
         """Handle the response to a request. A response that is not awaited is ignored."""
         pending = self._pending.pop(event.id, None)
         if pending is None:
@@ -215,7 +219,7 @@ class StorageRunner:
         request = pending.request
         if isinstance(request, requests.Inspect):
             self._on_inspection_ended(pending, event, now)
-            self._records.keep_storages(self._storages_in_use | self._search.unsearched)
+            self._records.forget_storages_except(self._storages_in_use | self._search.unsearched)
         elif isinstance(event.state, ImageState):
             self._on_change_made(pending.storage, request, event.state, now)
         elif _has_flatten_met_time_limit(pending, event, now):
@@ -227,9 +231,9 @@ class StorageRunner:
     def _recheck_volumes_and_starts(self) -> None:
         """Make the scan of all volumes due, and have the waiting starts decided again."""
         self._next_full_scan_at = 0.0
-        for instance in sorted(self.waiting):
-            self._ledger.changes.look_again(instance)
-        self.waiting.clear()
+        for instance in sorted(self.waiting_instances):
+            self._ledger.changes.mark_changed(instance)
+        self.waiting_instances.clear()
 
     # -- sending requests -------------------------------------------------------------------------
 
@@ -263,9 +267,9 @@ class StorageRunner:
     def _send_due_changes(self, volume_ids: Iterable[str], now: float) -> None:
         """Update the record of each volume, and send its next change if its storage works."""
         for volume_id in volume_ids:
-            volume = brought_up_to_date(self._ledger, self._records.volumes[volume_id], now)
+            volume = refreshed_record(self._ledger, self._records.volumes[volume_id], now)
             self._records.put(volume)
-            if self._records.now.why_away(volume.storage):
+            if self._records.snapshot.why_unavailable(volume.storage):
                 continue
             if now >= self._retry_at.get(volume_id, 0.0):
                 self._send_next_change(volume, now)
@@ -278,7 +282,7 @@ class StorageRunner:
             # A flatten that must wait does not delay the retry of the failed changes.
             change = next_change(self._ledger, volume, now)
         if change is None:
-            self._records.note_trouble(volume.id, None)
+            self._records.set_failure(volume.id, None)
             self._failed_changes.pop(volume.id, None)
             return
         if isinstance(change, requests.Create) and self._refuse_forbidden_creation(volume, now):
@@ -295,12 +299,12 @@ class StorageRunner:
         The policy may have changed since the volume's record was made.
         """
         is_encrypted = volume.encryption is not None
-        breach = forbidden_volume(self._ledger, volume.storage, is_encrypted, volume.source)
+        breach = volume_creation_breach(self._ledger, volume.storage, is_encrypted, volume.source)
         if breach is None:
             return False
-        previous_failure = self._records.now.troubles.get(volume.id)
+        previous_failure = self._records.snapshot.failures.get(volume.id)
         since = previous_failure.since if previous_failure else now
-        self._records.note_trouble(volume.id, Trouble(Fault.REFUSED, str(breach), since))
+        self._records.set_failure(volume.id, StorageFailure(Fault.REFUSED, str(breach), since))
         return True
 
     def _may_send(self, change: requests.Change) -> bool:
@@ -352,18 +356,18 @@ class StorageRunner:
             for instance, failed_at in self._attach_failed_at.items()
             if failed_at > pending.sent_at
         }
-        is_unusable = state is None or state.images is None or is_full(state.pool)
+        is_unusable = state is None or state.images is None or is_pool_full(state.pool)
         if is_unusable and storage in self._storages_in_use:
             # No agent could have attached a volume, so no agent is avoided for its failure.
-            self._records.unfit.clear()
+            self._records.unfit_agents.clear()
 
-        observed = self._records.now.storages.get(storage, StorageSeen())
+        observed = self._records.snapshot.storages.get(storage, ObservedStorage())
         if state is None:
             self._on_storage_failed(storage, observed, event, now, now)
             return
         observed_at = min(now, pending.sent_at + RESPONSE_SECONDS)
         bad_states = _bad_states_since(state.pool, observed, now)
-        observed = replace(observed, pool=state.pool, at=observed_at, began=bad_states)
+        observed = replace(observed, pool=state.pool, at=observed_at, bad_states_since=bad_states)
         if state.images is None:
             self._on_storage_failed(storage, observed, event, observed_at, now)
         else:
@@ -372,25 +376,27 @@ class StorageRunner:
     def _on_storage_failed(
         self,
         storage: str,
-        observed: StorageSeen,
+        observed: ObservedStorage,
         event: StorageAnswered,
         failed_at: float,
         now: float,
     ) -> None:
         """Add the failure to the `observed` state of the storage, and inspect it again soon."""
-        previous_failure = observed.trouble
+        previous_failure = observed.failure
         since = previous_failure.since if previous_failure else failed_at
-        failure = Trouble(event.fault or Fault.UNREACHABLE, event.text or _POOL_INACTIVE, since)
-        self._records.note_storage(storage, replace(observed, trouble=failure))
+        failure = StorageFailure(
+            event.fault or Fault.UNREACHABLE, event.text or _POOL_INACTIVE, since
+        )
+        self._records.set_storage_state(storage, replace(observed, failure=failure))
         self._next_inspection_at[storage] = now + RETRY_SECONDS
         self._search.on_inspection_failed(storage)
         if previous_failure is None:
-            self._outbox.log(self._records.now.why_away(storage), warning=True)
+            self._outbox.log(self._records.snapshot.why_unavailable(storage), warning=True)
 
     def _on_images_listed(
         self,
         pending: _PendingRequest,
-        observed: StorageSeen,
+        observed: ObservedStorage,
         listed_images: Mapping[str, ImageState],
         now: float,
     ) -> None:
@@ -399,7 +405,8 @@ class StorageRunner:
         fresh_images = {
             volume_id: image
             for volume_id, image in listed_images.items()
-            if volume_id not in pending.changed_ids and matters(self._ledger, volume_id, image)
+            if volume_id not in pending.changed_ids
+            and is_relevant_image(self._ledger, volume_id, image)
         }
         # For a volume that was changed meanwhile, the response to that change is more recent.
         images = dict(fresh_images)
@@ -407,10 +414,10 @@ class StorageRunner:
             if volume_id in pending.changed_ids:
                 images[volume_id] = image
 
-        self._records.note_storage(storage, _with_listing(observed, images, now))
+        self._records.set_storage_state(storage, _with_listing(observed, images, now))
         self._listing_requested_at[storage] = pending.sent_at
         self._next_inspection_at[storage] = observed.at + INSPECT_SECONDS
-        if observed.trouble is not None:
+        if observed.failure is not None:
             self._outbox.log(f"storage {storage} can be used again")
         self._correct_records(storage, fresh_images, now)
 
@@ -422,9 +429,9 @@ class StorageRunner:
         is_in_use = self._search.on_images_listed(storage)
         if is_in_use:
             self._storages_in_use.add(storage)
-        if not any(self._records.now.why_away(name) for name in self._storages_in_use):
+        if not any(self._records.snapshot.why_unavailable(name) for name in self._storages_in_use):
             drop_rebuild_counts(self._ledger)
-        for warning in hold_back(self._ledger):
+        for warning in hold_doubtful_volumes(self._ledger):
             self._outbox.log(warning, warning=True)
 
     # -- responses to changes ---------------------------------------------------------------------
@@ -436,10 +443,10 @@ class StorageRunner:
         volume_id = change.volume_id
         volume = self._records.volumes.get(volume_id)
         # The response may be older than an inspection that has found the image missing.
-        if volume is None or not why_missing(self._records.now, volume):
+        if volume is None or not why_image_missing(self._records.snapshot, volume):
             self._remember_changed_image(storage, volume_id, image)
         if volume_id not in self._failed_changes:  # Otherwise another change still fails.
-            self._records.note_trouble(volume_id, None)
+            self._records.set_failure(volume_id, None)
         self._retry_at.pop(volume_id, None)
         if volume is None:
             return
@@ -463,14 +470,14 @@ class StorageRunner:
         """Remember the image's new state, and protect it from the inspections in flight."""
         for pending in self._pending.values():
             pending.changed_ids.add(volume_id)
-        observed = self._records.now.storages[storage]
+        observed = self._records.snapshot.storages[storage]
         images = (observed.images or Map()).set(volume_id, image)
-        self._records.note_storage(storage, replace(observed, images=images))
+        self._records.set_storage_state(storage, replace(observed, images=images))
 
     def _drop_destroyed_volume(self, storage: str, volume: ReplicatedVolume) -> None:
         """Drop the record, the observed image and the key of a volume that Ceph has removed."""
         self._records.drop(volume.id)
-        self._records.unlist(volume.id)
+        self._records.forget_image(volume.id)
         drop_key(self._ledger, volume.id)
         self._failed_changes.pop(volume.id, None)
         self._outbox.log(f"destroyed volume {volume.id} of {volume.pod} in storage {storage}")
@@ -483,14 +490,14 @@ class StorageRunner:
         volume = self._records.volumes.get(volume_id)
         if volume is None:
             return
-        previous_failure = self._records.now.troubles.get(volume_id)
+        previous_failure = self._records.snapshot.failures.get(volume_id)
         if previous_failure is not None and volume_id in self._failed_changes:
             failure = previous_failure  # Of several failing changes, the first stays on display.
         else:
             since = previous_failure.since if previous_failure else now
-            failure = Trouble(event.fault or Fault.UNREACHABLE, event.text, since)
+            failure = StorageFailure(event.fault or Fault.UNREACHABLE, event.text, since)
         self._failed_changes.setdefault(volume_id, set()).add(change)
-        self._records.note_trouble(volume_id, failure)
+        self._records.set_failure(volume_id, failure)
         self._retry_at[volume_id] = now + RETRY_SECONDS
         self._next_inspection_at.clear()
         if previous_failure is None or previous_failure.text != failure.text:
@@ -504,8 +511,8 @@ def _storages_in_use(ledger: Ledger) -> set[str]:
         storages.update(volume_spec.storage for volume_spec in pod_spec.replicated_volumes)
     storages.update(volume.storage for volume in ledger.replicated.volumes.values())
     for pod in ledger.pods.values():
-        if pod.replicated:
-            storages.update(has_storages(pod, ledger.replicas).values())
+        if pod.replicated_volume_ids:
+            storages.update(storage_classes_of(pod, ledger.replicas).values())
     return storages
 
 
@@ -519,31 +526,39 @@ def _has_flatten_met_time_limit(
 
 
 def _with_listing(
-    observed: StorageSeen, images: Mapping[str, ImageState], now: float
-) -> StorageSeen:
+    observed: ObservedStorage, images: Mapping[str, ImageState], now: float
+) -> ObservedStorage:
     """Return the state of a storage that works, and has listed these images."""
-    was_usable = observed.trouble is None and observed.images is not None
+    was_usable = observed.failure is None and observed.images is not None
     unusable_since = {
-        volume_id: observed.unusable.get(volume_id, now)
+        volume_id: observed.unusable_since.get(volume_id, now)
         for volume_id, image in images.items()
         if not image.usable
     }
     return replace(
         observed,
         images=Map(images),
-        unusable=Map(unusable_since),
-        trouble=None,
+        unusable_since=Map(unusable_since),
+        failure=None,
         since=observed.since if was_usable else now,
     )
 
 
-def _bad_states_since(pool: PoolState, previous: StorageSeen, now: float) -> Map[str, float]:
+def _bad_states_since(pool: PoolState, previous: ObservedStorage, now: float) -> Map[str, float]:
     """Return since when the pool has been in each of its present bad states."""
-    filling_share = FILLING_UNTIL_SHARE if "filling" in previous.began else FILLING_FROM_SHARE
+    filling_share = (
+        FILLING_UNTIL_SHARE if "filling" in previous.bad_states_since else FILLING_FROM_SHARE
+    )
     states = {
         "degraded": bool(pool.degraded or pool.unfound or pool.inconsistent),
         "unfit": bool(why_unfit(pool)),
-        "full": is_full(pool),
+        "full": is_pool_full(pool),
         "filling": pool.used >= filling_share,
     }
-    return Map({state: previous.began.get(state, now) for state, holds in states.items() if holds})
+    return Map(
+        {
+            state: previous.bad_states_since.get(state, now)
+            for state, holds in states.items()
+            if holds
+        }
+    )

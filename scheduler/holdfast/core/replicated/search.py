@@ -13,12 +13,14 @@ from collections.abc import Collection, Mapping
 
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.replicated import StorageSeen
+from holdfast.core.records.replicated import ObservedStorage
 from holdfast.core.replicated.lost_restores import is_rebuilt, own_volumes
-from holdfast.core.replicated.supply import settle_found
+from holdfast.core.replicated.supply import retire_found_volumes
 
 
-def classes_of(service: str, users_by_class: Mapping[str, Collection[str] | None]) -> set[str]:
+def allowed_storage_classes(
+    service: str, users_by_class: Mapping[str, Collection[str] | None]
+) -> set[str]:
     """Return the names of the storage classes that the service may use.
 
     `users_by_class` has for each class the services that may use it, or None if all services may.
@@ -67,9 +69,9 @@ class LostVolumeSearch:
         found_volumes = [volume for volume in all_volumes if volume.storage == storage]
         for volume in found_volumes:
             pod = ledger.pods.get(volume.pod)
-            if pod is not None and pod.replicated:
+            if pod is not None and pod.replicated_volume_ids:
                 # The instance runs already, or an operator has chosen its volume.
-                settle_found(ledger, volume.pod, volume.path)
+                retire_found_volumes(ledger, volume.pod, volume.path)
         return bool(found_volumes)
 
     def on_inspection_failed(self, storage: str) -> None:
@@ -89,8 +91,8 @@ class LostVolumeSearch:
         if not storage:
             return None
 
-        why = f"its records were lost, and {ledger.replicas.why_away(storage)}"
-        is_failing = ledger.replicas.storages.get(storage, StorageSeen()).trouble is not None
+        why = f"its records were lost, and {ledger.replicas.why_unavailable(storage)}"
+        is_failing = ledger.replicas.storages.get(storage, ObservedStorage()).failure is not None
         used_volumes = [volume for volume in own_volumes(ledger, instance) if volume.used]
         if not is_failing or not used_volumes:
             return why
@@ -104,18 +106,18 @@ class LostVolumeSearch:
         """Return whether the records lack a replicated volume of the instance."""
         if self._awaits_its_volumes(pod):
             return True
-        return any(id_ not in self._ledger.replicated.volumes for id_ in pod.replicated)
+        return any(id_ not in self._ledger.replicated.volumes for id_ in pod.replicated_volume_ids)
 
     def _awaits_its_volumes(self, pod: Pod) -> bool:
         """Return whether the instance is rebuilt, and needs replicated volumes to start."""
         if not is_rebuilt(pod) or pod.reservation is not None:
             return False
-        is_wanted = self._ledger.rank(pod.name) is not None
+        is_wanted = self._ledger.position_if_wanted(pod.name) is not None
         return is_wanted and bool(self._ledger.service.pod(pod.type).replicated_volumes)
 
     def _first_unanswered(self, storages: Collection[str]) -> str | None:
         """Return the first of these classes that has never listed its images; None if all have."""
         for storage in storages:
-            if self._ledger.replicas.storages.get(storage, StorageSeen()).images is None:
+            if self._ledger.replicas.storages.get(storage, ObservedStorage()).images is None:
                 return storage
         return None

@@ -15,14 +15,14 @@ from holdfast.core.records.ledger import Ledger
 def refuse_in_use(ledger: Ledger, volume_id: str) -> None:
     """Raise `Conflict` if an instance uses the volume, even if the volume itself has no record."""
     for pod in ledger.pods.values():
-        if volume_id in pod.replicated:
+        if volume_id in pod.replicated_volume_ids:
             raise Conflict(
                 f"{pod.name} uses volume {volume_id}. Nothing was changed. `holdfast pod move"
                 f" {pod.name} --storage NAME --recopy` copies it to one with a new key"
             )
 
 
-def with_same_key(ledger: Ledger, volume_id: str) -> list[str]:
+def other_ids_to_shred(ledger: Ledger, volume_id: str) -> list[str]:
     """Return the ids of the other volumes whose copies of this volume's key must be shredded too.
 
     Raise `Conflict` if one of the volumes with that key is still needed: its key is not shredded,
@@ -32,7 +32,7 @@ def with_same_key(ledger: Ledger, volume_id: str) -> list[str]:
     volumes = ledger.replicas.volumes
     origin = keys[volume_id].origin or volume_id  # the volume for which the key was first made
 
-    ids_with_key = set(ledger.keys.sharing(volume_id))
+    ids_with_key = set(ledger.keys.volumes_sharing_key(volume_id))
     # A new clone has the origin in its record before its copy of the key exists.
     for clone, encryption in ledger.replicas.encrypted(volumes):
         if encryption.origin == origin:
@@ -79,7 +79,7 @@ def require_listings(ledger: Ledger, volume_id: str) -> None:
     for pod_spec in ledger.service.pods:
         storages.update(volume_spec.storage for volume_spec in pod_spec.replicated_volumes)
     for storage in sorted(storages):
-        if why := ledger.replicas.why_away(storage):
+        if why := ledger.replicas.why_unavailable(storage):
             raise Conflict(
                 f"volume {volume_id} has no record, so only its storage can tell whether it is in"
                 f" use, but {why}. Nothing was changed"

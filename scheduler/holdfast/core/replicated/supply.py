@@ -24,31 +24,31 @@ from holdfast.agent.ceph.rules.claim import FORGOTTEN
 from holdfast.agent.ceph.rules.requests import Source
 from holdfast.agent.ceph.rules.state import why_unfit
 from holdfast.core.instances.activity import activities
-from holdfast.core.instances.activity_table import NEW_DATA, Activity
-from holdfast.core.instances.encryption import spec_of_key
-from holdfast.core.instances.replace import CREATE
+from holdfast.core.instances.activity_table import NEW_DATA_ACTIVITIES, Activity
+from holdfast.core.instances.encryption import encryption_spec_of
+from holdfast.core.instances.replace import CREATE_HOOK
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.first_time_work import for_start_on_data
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.preparation import on_data
-from holdfast.core.records.replicated import Left, Replicas, ReplicatedVolume
-from holdfast.core.replicated.copies import is_half_copy, retired_local_volume_ids
-from holdfast.core.replicated.encryption import asked_for, with_requested_key
-from holdfast.core.replicated.foreign import choice
-from holdfast.core.replicated.guardrails import forbidden_volume
-from holdfast.core.replicated.hanging import is_full
+from holdfast.core.records.replicated import Replicas, ReplicatedVolume, VolumeRetirement
+from holdfast.core.replicated.encryption import wanted_encryption, with_requested_key
+from holdfast.core.replicated.foreign_volumes import describe_foreign_choice
+from holdfast.core.replicated.guardrails import volume_creation_breach
+from holdfast.core.replicated.hanging_writes import is_pool_full
 from holdfast.core.replicated.lost_restores import (
     is_held,
     is_rebuilt,
     own_volumes,
-    was_being_filled,
+    was_restore_target,
     why_undecided,
 )
+from holdfast.core.replicated.move_copies import is_half_copy, retired_local_volume_ids
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PodSpec, ReplicatedVolumeSpec
 
-OLDER = Cause(CauseCode.VOLUME_RESTORED, "its instance has a volume with later data")
+HAS_OLDER_DATA = Cause(CauseCode.VOLUME_RESTORED, "its instance has a volume with later data")
 """Why a volume is retired if its instance continues with a newer volume."""
 
 _REQUESTED_AGAIN_SUBJECT = "anew"
@@ -66,7 +66,7 @@ _MAY_BE_LOCAL = (
 _WITHOUT_RECORD = "its volume {} has no record, and is not found in the storage"
 
 
-def supply(
+def supply_volumes(
     ledger: Ledger, instance: str, spec: PodSpec, new_id: Callable[[], str], now: float
 ) -> str | None:
     """Give the instance each volume of `spec`. Return why it cannot start yet; None if it can."""
@@ -75,8 +75,8 @@ def supply(
     for volume_spec in spec.replicated_volumes:
         if why := _supply_one(ledger, instance, volume_spec, new_id, now):
             return why
-        settle_found(ledger, instance, volume_spec.path)
-    return why_unusable(ledger.replicas, ledger.pods.get(instance))
+        retire_found_volumes(ledger, instance, volume_spec.path)
+    return why_volumes_unusable(ledger.replicas, ledger.pods.get(instance))
 
 
 def _supply_one(
@@ -111,7 +111,7 @@ def volume_at(ledger: Ledger, instance: str, path: str) -> ReplicatedVolume | No
     pod = ledger.pods.get(instance)
     if pod is None:
         return None
-    for volume_id in pod.replicated:
+    for volume_id in pod.replicated_volume_ids:
         volume = ledger.replicated.volumes.get(volume_id)
         if volume is not None and volume.path == path:
             return volume
@@ -120,7 +120,7 @@ def volume_at(ledger: Ledger, instance: str, path: str) -> ReplicatedVolume | No
 
 def _existing_or_new_pod(ledger: Ledger, instance: str) -> Pod:
     """Return the instance's record, or the record of a new instance that owes its `create` hook."""
-    return ledger.pods.get(instance) or Pod(*type_and_index(instance), hook=CREATE)
+    return ledger.pods.get(instance) or Pod(*type_and_index(instance), pending_hook=CREATE_HOOK)
 
 
 # -- is it certain where the instance's data is? --------------------------------------------------
@@ -130,10 +130,12 @@ def _why_volumes_uncertain(ledger: Ledger, instance: str, spec: PodSpec) -> str 
     """Return why it is not certain which volumes have the instance's data; None if it is."""
     for volume_spec in spec.replicated_volumes:
         present = volume_at(ledger, instance, volume_spec.path)
-        if why := ledger.replicas.why_away(present.storage if present else volume_spec.storage):
+        if why := ledger.replicas.why_unavailable(
+            present.storage if present else volume_spec.storage
+        ):
             return why
         found = _newest_if_found(ledger, instance, volume_spec.path, present)
-        if found is not None and was_being_filled(ledger.replicas, found):
+        if found is not None and was_restore_target(ledger.replicas, found):
             return (
                 f"the records know nothing of a restore into volume {found.id}, which may be empty."
                 f" If that had ended, `holdfast volumes restore {found.id}` continues with it."
@@ -143,7 +145,7 @@ def _why_volumes_uncertain(ledger: Ledger, instance: str, spec: PodSpec) -> str 
     pod = ledger.pods.get(instance)
     if pod is None:
         return None
-    for volume_id in pod.replicated:
+    for volume_id in pod.replicated_volume_ids:
         if volume_id not in ledger.replicas.volumes:
             why = _describe_missing_record(ledger.replicas, volume_id)
             return f"{why}. {_start_empty_advice(instance)}"
@@ -166,7 +168,7 @@ def _start_empty_advice(instance: str) -> str:
 
 def _describe_missing_record(replicas: Replicas, volume_id: str) -> str:
     """Return what became of a volume that its instance names, but that has no record."""
-    _, image = replicas.foreign().get(volume_id, (None, None))
+    _, image = replicas.unrecorded_images().get(volume_id, (None, None))
     if image is None or image.claim is None:
         return _WITHOUT_RECORD.format(volume_id)
     return (
@@ -194,7 +196,7 @@ def _why_rebuilt_instance_waits(ledger: Ledger, instance: str, spec: PodSpec) ->
     for volume_spec in spec.replicated_volumes:
         if _newest_if_found(ledger, instance, volume_spec.path, None) is not None:
             continue
-        if why := choice(ledger.replicas, instance, volume_spec.path):
+        if why := describe_foreign_choice(ledger.replicas, instance, volume_spec.path):
             return why
         return (
             f"its records were lost, and storage {volume_spec.storage} has no volume"
@@ -212,7 +214,7 @@ def _separated_volume(ledger: Ledger, pod: Pod, spec: PodSpec) -> ReplicatedVolu
     replicas = ledger.replicas
     all_volumes = ledger.replicated.of_pod(pod.name)
     with_data = [volume for volume in all_volumes if volume.used and not volume.destroy]
-    in_use = [volume for volume in with_data if volume.id in pod.replicated]
+    in_use = [volume for volume in with_data if volume.id in pod.replicated_volume_ids]
     present_launches = {_last_launch(replicas, volume) for volume in in_use} - {None}
     for volume_spec in spec.replicated_volumes:
         path = volume_spec.path
@@ -262,24 +264,28 @@ def _continue_with(ledger: Ledger, found: ReplicatedVolume) -> None:
     pod = _existing_or_new_pod(ledger, found.pod)
     volumes = ledger.replicated.volumes
     other_ids = [
-        id_ for id_ in pod.replicated if id_ in volumes and volumes[id_].path != found.path
+        id_
+        for id_ in pod.replicated_volume_ids
+        if id_ in volumes and volumes[id_].path != found.path
     ]
-    hook = CREATE if is_rebuilt(pod) else pod.hook
-    pod = replace(pod, replicated=(*other_ids, found.id), hook=hook)
+    hook = CREATE_HOOK if is_rebuilt(pod) else pod.pending_hook
+    pod = replace(pod, replicated_volume_ids=(*other_ids, found.id), pending_hook=hook)
     if found.used:
-        pod = on_data(ledger, pod)  # First-time tasks and hooks must not run on existing data.
-    ledger.put_pod(pod, leaves=OLDER)
+        pod = for_start_on_data(
+            ledger, pod
+        )  # First-time tasks and hooks must not run on existing data.
+    ledger.put_pod(pod, retire_reason=HAS_OLDER_DATA)
     ledger.replicated.put(replace(found, left=None))
 
 
-def settle_found(ledger: Ledger, instance: str, path: str) -> None:
+def retire_found_volumes(ledger: Ledger, instance: str, path: str) -> None:
     """Turn the instance's found volumes at `path` into ordinary retired volumes, which are kept.
 
     Call this once the instance has its volume there, so that it never changes to a found one.
     """
     for volume in ledger.replicated.of_pod(instance):
         if volume.left is not None and volume.is_found and volume.path == path:
-            ledger.replicated.put(replace(volume, left=replace(volume.left, reason=OLDER)))
+            ledger.replicated.put(replace(volume, left=replace(volume.left, reason=HAS_OLDER_DATA)))
 
 
 # -- new volumes ----------------------------------------------------------------------------------
@@ -287,7 +293,7 @@ def settle_found(ledger: Ledger, instance: str, path: str) -> None:
 
 def wanted_size(ledger: Ledger, instance: str, volume_spec: ReplicatedVolumeSpec) -> int:
     """Return the size in MB from svc.yml, or a larger size that a command has requested."""
-    return max(volume_spec.size_mb, ledger.ordered_size(instance, volume_spec.path))
+    return max(volume_spec.size_mb, ledger.requested_size(instance, volume_spec.path))
 
 
 def _request_volume(
@@ -304,24 +310,26 @@ def _request_volume(
         return f"storage {volume_spec.storage} is refused, because {pool_flaws}"
     if ledger.framework_id is None:  # The claim must name the framework.
         return "its volume is created when the scheduler has subscribed to Mesos"
-    if why := choice(ledger.replicas, instance, volume_spec.path):
+    if why := describe_foreign_choice(ledger.replicas, instance, volume_spec.path):
         return why
 
     pod = _existing_or_new_pod(ledger, instance)
     source = _clone_source(ledger, pod, volume_spec)
-    is_encrypted = asked_for(ledger, instance, volume_spec) is not None
-    if breach := forbidden_volume(ledger, volume_spec.storage, is_encrypted, source):
+    is_encrypted = wanted_encryption(ledger, instance, volume_spec) is not None
+    if breach := volume_creation_breach(ledger, volume_spec.storage, is_encrypted, source):
         return f"it gets no volume: {breach}"
 
-    volume = new_volume(ledger, instance, volume_spec, new_id(), now, source)
-    pod = replace(pod, replicated=(*pod.replicated, volume.id))
+    volume = store_new_volume(ledger, instance, volume_spec, new_id(), now, source)
+    pod = replace(pod, replicated_volume_ids=(*pod.replicated_volume_ids, volume.id))
     if source is not None:
-        pod = on_data(ledger, pod)  # First-time tasks and hooks must not run on cloned data.
+        pod = for_start_on_data(
+            ledger, pod
+        )  # First-time tasks and hooks must not run on cloned data.
     ledger.put_pod(pod)
     return None
 
 
-def new_volume(
+def store_new_volume(
     ledger: Ledger,
     instance: str,
     volume_spec: ReplicatedVolumeSpec,
@@ -341,7 +349,7 @@ def new_volume(
         source=source,
         used=source is not None,
     )
-    volume = with_requested_key(ledger, volume, asked_for(ledger, instance, volume_spec))
+    volume = with_requested_key(ledger, volume, wanted_encryption(ledger, instance, volume_spec))
     ledger.replicated.put(volume)
     return volume
 
@@ -352,7 +360,7 @@ def _clone_source(ledger: Ledger, pod: Pod, volume_spec: ReplicatedVolumeSpec) -
     `clone` in svc.yml applies only to the instance's first volume at a path, and not to the volume
     of a replacement or a restore. A withdrawn request does not count as a first volume.
     """
-    if volume_spec.clone is None or activities(ledger, pod.name, NEW_DATA):
+    if volume_spec.clone is None or activities(ledger, pod.name, NEW_DATA_ACTIVITIES):
         return None
     for volume in ledger.replicated.of_pod(pod.name):
         if volume.path != volume_spec.path or volume.foreign or volume.left is None:
@@ -377,16 +385,17 @@ def _corrected_spec(
     is_snapshot_restore = volume.source is not None and bool(volume.source.volume_id)
     if volume.created or volume.foreign or is_snapshot_restore:
         return None
-    if volume.id not in replicas.troubles:
+    if volume.id not in replicas.failures:
         return None
     storage = _storage_in_present_definition(ledger, pod, volume)
-    pool = None if replicas.why_away(storage) else replicas.storages[storage].pool
+    pool = None if replicas.why_unavailable(storage) else replicas.storages[storage].pool
     if pool is None or why_unfit(pool):
         return None
     still_fits = (
         volume.storage == storage
         and volume.source == _clone_source(ledger, pod, volume_spec)
-        and spec_of_key(volume.encryption) == asked_for(ledger, volume.pod, volume_spec)
+        and encryption_spec_of(volume.encryption)
+        == wanted_encryption(ledger, volume.pod, volume_spec)
         and volume.size_mb <= wanted_size(ledger, volume.pod, volume_spec)
     )
     return None if still_fits else replace(volume_spec, storage=storage)
@@ -415,7 +424,9 @@ def _clones_of_outdated_source(
         return []
     if volume.source == _clone_source(ledger, pod, volume_spec):
         return []
-    others = [ledger.replicated.volumes[id_] for id_ in pod.replicated if id_ != volume.id]
+    others = [
+        ledger.replicated.volumes[id_] for id_ in pod.replicated_volume_ids if id_ != volume.id
+    ]
     return [other for other in others if other.source == volume.source]
 
 
@@ -425,13 +436,18 @@ def _withdraw_request(ledger: Ledger, volume: ReplicatedVolume, now: float) -> N
     The volume's record stays, because a request in flight may still create the image.
     """
     pod = ledger.pods[volume.pod]
-    pod = replace(pod, replicated=tuple(id_ for id_ in pod.replicated if id_ != volume.id))
+    pod = replace(
+        pod,
+        replicated_volume_ids=tuple(id_ for id_ in pod.replicated_volume_ids if id_ != volume.id),
+    )
     volumes = ledger.replicated.volumes
-    if volume.source is not None and not any(volumes[id_].used for id_ in pod.replicated):
+    if volume.source is not None and not any(
+        volumes[id_].used for id_ in pod.replicated_volume_ids
+    ):
         # The instance has no cloned data any more, so its first-time work is due again.
-        pod = replace(pod, hook=CREATE, spared={})
-    ledger.put_pod(pod, leaves=REQUESTED_AGAIN)
-    retirement = Left(REQUESTED_AGAIN, now, partial=True)
+        pod = replace(pod, pending_hook=CREATE_HOOK, tasks_counted_as_done={})
+    ledger.put_pod(pod, retire_reason=REQUESTED_AGAIN)
+    retirement = VolumeRetirement(REQUESTED_AGAIN, now, partial=True)
     ledger.replicated.put(replace(volume, used=False, left=retirement))
 
 
@@ -448,26 +464,26 @@ def has_lost_storage(ledger: Ledger, requirement: Requirement) -> bool:
         return False
     instance = requirement.name
     has_all = all(volume_at(ledger, instance, volume_spec.path) for volume_spec in volume_specs)
-    if has_all and why_unusable(ledger.replicas, ledger.pods.get(instance)) is None:
+    if has_all and why_volumes_unusable(ledger.replicas, ledger.pods.get(instance)) is None:
         return False
-    ledger.changes.look_again(instance)
+    ledger.changes.mark_changed(instance)
     return True
 
 
-def why_unusable(replicas: Replicas, pod: Pod | None) -> str | None:
+def why_volumes_unusable(replicas: Replicas, pod: Pod | None) -> str | None:
     """Return why a new executor of the instance would not get its volumes; None if it would."""
     if pod is None:
         return None
-    for volume_id in pod.replicated:
+    for volume_id in pod.replicated_volume_ids:
         volume = replicas.volumes.get(volume_id)
         if volume is None:
             return _WITHOUT_RECORD.format(volume_id)
-        if why := replicas.why_away(volume.storage):
+        if why := replicas.why_unavailable(volume.storage):
             return why
-        if why := why_missing(replicas, volume):
+        if why := why_image_missing(replicas, volume):
             return why + _older_volume_advice(replicas, volume)
         pool = replicas.storages[volume.storage].pool
-        if pool is not None and is_full(pool):
+        if pool is not None and is_pool_full(pool):
             return f"storage {volume.storage} is full, so no volume can be attached"
         if not volume.created or volume.foreign:
             return _describe_pending_volume(replicas, volume)
@@ -478,10 +494,10 @@ def _describe_pending_volume(replicas: Replicas, volume: ReplicatedVolume) -> st
     """Return the state of a volume that must still be created, or taken over from its owner."""
     subject = f"its volume {volume.path} in storage {volume.storage}"
     action = "taken over" if volume.foreign else "created"
-    failure = replicas.troubles.get(volume.id)
+    failure = replicas.failures.get(volume.id)
     if failure is None:
         return f"{subject} is being {action}"
-    return f"{subject} cannot be {action}: {failure.text}{way_back(replicas, volume)}"
+    return f"{subject} cannot be {action}: {failure.text}{previous_volume_advice(replicas, volume)}"
 
 
 def _older_volume_advice(replicas: Replicas, missing: ReplicatedVolume) -> str:
@@ -503,7 +519,7 @@ def _older_volume_advice(replicas: Replicas, missing: ReplicatedVolume) -> str:
     return ""
 
 
-def way_back(replicas: Replicas, volume: ReplicatedVolume) -> str:
+def previous_volume_advice(replicas: Replicas, volume: ReplicatedVolume) -> str:
     """Return a sentence to append, on the volume that the instance has left for `volume`.
 
     Return "" unless `volume` is in use but not created, and the previous volume still exists.
@@ -517,7 +533,7 @@ def way_back(replicas: Replicas, volume: ReplicatedVolume) -> str:
         successor = replicas.volumes.get(previous.left.reason.subject or "")
         if successor is None or successor.left is not None:
             continue
-        if not previous.destroy and not replicas.lacking([previous.id]):
+        if not previous.destroy and not replicas.with_missing_image([previous.id]):
             return f". To return to its former data, type `holdfast volumes restore {previous.id}`"
     return ""
 
@@ -525,18 +541,18 @@ def way_back(replicas: Replicas, volume: ReplicatedVolume) -> str:
 def why_no_new_volume(replicas: Replicas, spec: PodSpec) -> str:
     """Return why a storage that `spec` names takes no new volume now; "" if all of them do."""
     for storage in sorted({volume_spec.storage for volume_spec in spec.replicated_volumes}):
-        if why := replicas.why_away(storage):
+        if why := replicas.why_unavailable(storage):
             return why
         pool = replicas.storages[storage].pool
         if pool is None:
             continue
-        why = "it is full" if is_full(pool) else why_unfit(pool)
+        why = "it is full" if is_pool_full(pool) else why_unfit(pool)
         if why:
             return f"storage {storage} takes no new volume, because {why}"
     return ""
 
 
-def why_missing(replicas: Replicas, volume: ReplicatedVolume) -> str:
+def why_image_missing(replicas: Replicas, volume: ReplicatedVolume) -> str:
     """Return what is wrong with the image of a created volume; "" if no problem is known."""
     image = replicas.image_of(volume)
     if image is None or image.usable or not volume.created or volume.destroy:

@@ -15,24 +15,26 @@ from dataclasses import replace
 from holdfast.agent.ceph.rules.faults import Fault
 from holdfast.core.errors import Conflict
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.plan import Phase, Status, Step
-from holdfast.core.records.replicated import ReplicatedVolume, Trouble
-from holdfast.core.records.uninstall import Forgotten, Left
+from holdfast.core.records.plan import Phase, PlanStatus, Step
+from holdfast.core.records.replicated import ReplicatedVolume, StorageFailure
+from holdfast.core.records.uninstall import ForgottenReservation, UntouchedResource
 from holdfast.service.model import Strategy
 
-PHASE = "destroy-replicated-volumes"
+DESTROY_PHASE = "destroy-replicated-volumes"
 """The name of the phase in the uninstall plan."""
 
-STORAGE = "storage "
+STORAGE_PREFIX = "storage "
 """A replicated volume has no host. Reports show this prefix and its storage class instead."""
 
 BLOCKED_SECONDS = 120.0
 """How long a destruction may fail before the uninstall counts as blocked."""
 
-_FORCE_ADVICE = f"To leave the volumes there, type `holdfast plan force-complete deploy {PHASE}`"
+_FORCE_ADVICE = (
+    f"To leave the volumes there, type `holdfast plan force-complete deploy {DESTROY_PHASE}`"
+)
 
 
-def remaining(ledger: Ledger) -> list[ReplicatedVolume]:
+def remaining_volumes(ledger: Ledger) -> list[ReplicatedVolume]:
     """Return the volumes that the uninstall must still destroy."""
     all_volumes = ledger.replicated.volumes.values()
     volumes = [volume for volume in all_volumes if volume.destroy or not volume.foreign]
@@ -41,7 +43,7 @@ def remaining(ledger: Ledger) -> list[ReplicatedVolume]:
 
 def destroy_all(ledger: Ledger) -> None:
     """Mark all remaining volumes for destruction."""
-    for volume in remaining(ledger):
+    for volume in remaining_volumes(ledger):
         ledger.replicated.put(replace(volume, destroy=True))
 
 
@@ -51,11 +53,12 @@ def forget_all(ledger: Ledger, now: float) -> str:
     The record of the uninstall lists the forgotten volumes for the final report.
     """
     uninstall = ledger.uninstalling
-    volumes = remaining(ledger)
+    volumes = remaining_volumes(ledger)
     if uninstall is None or not volumes:
         raise Conflict("the service has no replicated volume any more; nothing was changed")
     forgotten = [
-        Forgotten(volume.pod, STORAGE + volume.storage, (volume.id,), now) for volume in volumes
+        ForgottenReservation(volume.pod, STORAGE_PREFIX + volume.storage, (volume.id,), now)
+        for volume in volumes
     ]
     ledger.put_uninstalling(replace(uninstall, forgotten=(*uninstall.forgotten, *forgotten)))
     for volume in volumes:
@@ -64,7 +67,7 @@ def forget_all(ledger: Ledger, now: float) -> str:
     return f"{volume_ids} were forgotten, and may still be in their storage"
 
 
-def left(ledger: Ledger) -> Iterator[Left]:
+def untouched_images(ledger: Ledger) -> Iterator[UntouchedResource]:
     """Yield the images that stay in Ceph under the service's name, for the final report.
 
     The volumes that this uninstall has forgotten are skipped, because the report has them already.
@@ -81,22 +84,24 @@ def left(ledger: Ledger) -> Iterator[Left]:
                 continue
             framework_id = image.claim.owner.framework_id
             owner = None if framework_id in ledger.framework.all else f"framework {framework_id}"
-            yield Left(volume_id, "volume", image.size_mb, STORAGE + storage, owner)
+            yield UntouchedResource(
+                volume_id, "volume", image.size_mb, STORAGE_PREFIX + storage, owner
+            )
 
 
-def phases(ledger: Ledger) -> list[Phase]:
+def destroy_phases(ledger: Ledger) -> list[Phase]:
     """Return the plan's phase with one step for each remaining volume; no phase if none remains."""
     steps = []
-    for volume in remaining(ledger):
+    for volume in remaining_volumes(ledger):
         message = _describe_wait(volume, _failure_of(ledger, volume))
-        steps.append(Step(f"destroy-{volume.id}", volume.pod, (), Status.IN_PROGRESS, message))
-    return [Phase(PHASE, Strategy.PARALLEL, tuple(steps))] if steps else []
+        steps.append(Step(f"destroy-{volume.id}", volume.pod, (), PlanStatus.IN_PROGRESS, message))
+    return [Phase(DESTROY_PHASE, Strategy.PARALLEL, tuple(steps))] if steps else []
 
 
-def blocked(ledger: Ledger, now: float) -> list[str]:
+def blocker_messages(ledger: Ledger, now: float) -> list[str]:
     """Return messages about destructions that Ceph refuses, or that have failed for long."""
     messages = set()
-    for volume in remaining(ledger):
+    for volume in remaining_volumes(ledger):
         failure = _failure_of(ledger, volume)
         if failure is None:
             continue
@@ -105,15 +110,15 @@ def blocked(ledger: Ledger, now: float) -> list[str]:
     return sorted(messages)
 
 
-def _failure_of(ledger: Ledger, volume: ReplicatedVolume) -> Trouble | None:
+def _failure_of(ledger: Ledger, volume: ReplicatedVolume) -> StorageFailure | None:
     """Return the failure of the volume's storage, or else of its own requests; None without one."""
     observed = ledger.replicas.storages.get(volume.storage)
-    if observed is not None and observed.trouble is not None:
-        return observed.trouble
-    return ledger.replicas.troubles.get(volume.id)
+    if observed is not None and observed.failure is not None:
+        return observed.failure
+    return ledger.replicas.failures.get(volume.id)
 
 
-def _describe_wait(volume: ReplicatedVolume, failure: Trouble | None) -> str:
+def _describe_wait(volume: ReplicatedVolume, failure: StorageFailure | None) -> str:
     """Return what the destruction of the volume waits for."""
     if failure is None:
         return "it is destroyed when its tasks have stopped"

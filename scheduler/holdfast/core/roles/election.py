@@ -69,7 +69,7 @@ PROVEN_SECONDS = 60.0
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class RoleAnswer:
     """The answer of one task to the question whether it leads."""
 
     instance: str
@@ -141,17 +141,17 @@ class Election:
 
     elected: str | None = None
     """The instance that got the clients last, even if it has lost them since."""
-    former: frozenset[str] = frozenset()
+    former_leaders: frozenset[str] = frozenset()
     """The other instances that have led before, or have claimed to. Their claims are doubted."""
-    seen: Mapping[str, AnswerHistory] = field(default_factory=dict)
+    histories: Mapping[str, AnswerHistory] = field(default_factory=dict)
     """The answers of each instance's running task, if that task has ever answered."""
-    late: frozenset[str] = frozenset()
+    late_starters: frozenset[str] = frozenset()
     """The instances that have restarted, or have joined after the service's first deployment."""
     running: Mapping[str, str] = field(default_factory=dict)
     """The id of the running task, by instance."""
     asked: Mapping[str, bool] = field(default_factory=dict)
     """The instances that this scheduler has asked, as a set: the values are always True."""
-    known: bool = False
+    has_asked_all: bool = False
     """Whether this scheduler has asked all running instances. Until then it decides nothing."""
     leader: str | None = None
     """The instance that has the clients now: `elected` while that says yes, otherwise None."""
@@ -165,20 +165,20 @@ class Election:
     @property
     def withheld(self) -> tuple[str, ...]:
         """The instances that claim the lead but do not get the clients, sorted."""
-        return tuple(sorted(self.claimants - {self.leader})) if self.known else ()
+        return tuple(sorted(self.claimants - {self.leader})) if self.has_asked_all else ()
 
 
 # -- inputs: which tasks run, what they answer, and an operator's choice --------------------------
 
 
-def with_running(
+def with_running_tasks(
     election: Election, running: Mapping[str, str], now: float, *, deployed: bool = False
 ) -> Election:
     """Return the election in which exactly these tasks run. `running` has task ids by instance.
 
     For `deployed`, see `with_changed_tasks`.
     """
-    instances = (*running, *election.running, *election.seen)
+    instances = (*running, *election.running, *election.histories)
     task_ids = {instance: running.get(instance) for instance in instances}
     return with_changed_tasks(election, task_ids, now, deployed=deployed)
 
@@ -191,7 +191,7 @@ def with_changed_tasks(
     The answers of a task that has ended are forgotten, but not whether its instance has led.
     `deployed` says that the service's first deployment was already complete.
     """
-    histories = election.seen
+    histories = election.histories
     ended = {
         instance
         for instance, task_id in task_ids.items()
@@ -208,22 +208,24 @@ def with_changed_tasks(
             for instance, task_id in changed_ids.items()
             if deployed and task_id and instance not in histories
         }
-        newly_late = (ended | joined) - election.late
+        newly_late = (ended | joined) - election.late_starters
         election = replace(
             _with_histories(election, dict.fromkeys(ended)),
             running=_updated_map(election.running, changed_ids),
-            late=election.late | newly_late if newly_late else election.late,
+            late_starters=election.late_starters | newly_late
+            if newly_late
+            else election.late_starters,
             changed=election.changed.union(ended, changed_ids),
         )
     return _with_decision(election, now)
 
 
-def with_answer(election: Election, answer: Answer, now: float) -> Election:
+def with_answer(election: Election, answer: RoleAnswer, now: float) -> Election:
     """Return the election after an answer. The answer of a task that has ended is ignored."""
     instance = answer.instance
     if election.running.get(instance) != answer.task_id:
         return election
-    history = election.seen.get(instance)
+    history = election.histories.get(instance)
     if answer.leads is not None:
         history = _history_after_answer(history, answer, answer.leads, now)
     elif history is not None:
@@ -242,13 +244,15 @@ def with_leader(election: Election, instance: str) -> Election:
     """
     reset_claims = {
         claimant: replace(history, was_promoted=False, standing=FollowerStanding.UNKNOWN)
-        for claimant, history in election.seen.items()
+        for claimant, history in election.histories.items()
         if history.leads
     }
     previous_leader = (election.elected,) if election.elected else ()
-    doubted = election.former.union(reset_claims, previous_leader) - {instance}
+    doubted = election.former_leaders.union(reset_claims, previous_leader) - {instance}
     election = _with_histories(election, reset_claims)
-    return replace(election, elected=instance, leader=instance, former=doubted, new_leader=True)
+    return replace(
+        election, elected=instance, leader=instance, former_leaders=doubted, new_leader=True
+    )
 
 
 def _with_histories(election: Election, changes: Mapping[str, AnswerHistory | None]) -> Election:
@@ -258,7 +262,7 @@ def _with_histories(election: Election, changes: Mapping[str, AnswerHistory | No
     claiming = (name for name, history in changes.items() if history is not None and history.claims)
     return replace(
         election,
-        seen=_updated_map(election.seen, changes),
+        histories=_updated_map(election.histories, changes),
         claimants=election.claimants.difference(changes).union(claiming),
         changed=election.changed.union(changes),
     )
@@ -279,7 +283,7 @@ def _updated_map(original: Mapping[str, T], changes: Mapping[str, T | None]) -> 
 
 
 def _history_after_answer(
-    previous: AnswerHistory | None, answer: Answer, leads: bool, now: float
+    previous: AnswerHistory | None, answer: RoleAnswer, leads: bool, now: float
 ) -> AnswerHistory:
     """Return the history of a task after it has said yes or no. `leads` is that answer."""
     if previous is None:
@@ -319,27 +323,27 @@ def _histories_changed_by_comparison(election: Election, asked: str) -> dict[str
     only an answer of the leader, or a new leader, concerns all instances.
     """
     if asked == election.elected or election.new_leader:
-        concerned: Iterable[str] = election.seen
+        concerned: Iterable[str] = election.histories
     else:
-        concerned = election.claimants | ({asked} if asked in election.seen else set())
+        concerned = election.claimants | ({asked} if asked in election.histories else set())
     changes = {}
     for instance in concerned:
-        history = _compared(election, instance)
-        if history is not election.seen[instance]:
+        history = _history_after_comparison(election, instance)
+        if history is not election.histories[instance]:
             changes[instance] = history
     return changes
 
 
-def _compared(election: Election, instance: str) -> AnswerHistory:
+def _history_after_comparison(election: Election, instance: str) -> AnswerHistory:
     """Return the instance's history with the conclusions from the answers of the other instances.
 
     A claimant may gain rivals, and a follower may gain standing. Otherwise the result is the same
     object.
     """
-    history = election.seen[instance]
+    history = election.histories[instance]
     if history.claims:
         return _with_rivals(election, instance)
-    leader = election.seen.get(election.elected or "")
+    leader = election.histories.get(election.elected or "")
     if history.silent or history.ready is False or leader is None or not leader.claims:
         return history
 
@@ -363,12 +367,13 @@ def _with_rivals(election: Election, claimant: str) -> AnswerHistory:
 
     Before the first leader there can be no handover, so any other claimant is a rival.
     """
-    history = election.seen[claimant]
+    history = election.histories[claimant]
     least_overlap = HANDOVER_SECONDS if election.elected else -math.inf
     rivals = {
         other
         for other in election.claimants
-        if other != claimant and _overlap_seconds(history, election.seen[other]) >= least_overlap
+        if other != claimant
+        and _overlap_seconds(history, election.histories[other]) >= least_overlap
     }
     return history if rivals <= history.rivals else replace(history, rivals=history.rivals | rivals)
 
@@ -379,8 +384,8 @@ def _start_is_known(election: Election, instance: str) -> bool:
     That needs a readiness check, because a server may recover or copy data for any length of time.
     The instances of the first deployment are the exception: they have no data to recover.
     """
-    has_readiness_check = election.seen[instance].ready is not None
-    return has_readiness_check or instance not in election.late
+    has_readiness_check = election.histories[instance].ready is not None
+    return has_readiness_check or instance not in election.late_starters
 
 
 def _overlap_seconds(first: AnswerHistory, second: AnswerHistory) -> float:
@@ -402,21 +407,23 @@ def _with_decision(election: Election, now: float) -> Election:
     The clients move only if exactly one claimant wins. Otherwise each claimant that is a rival of
     the elected instance is doubted from now on.
     """
-    if not election.known and not all(instance in election.asked for instance in election.running):
+    if not election.has_asked_all and not all(
+        instance in election.asked for instance in election.running
+    ):
         return election
     leader = election.elected if _keeps_clients(election, now) else None
-    election = replace(election, known=True, leader=leader)
+    election = replace(election, has_asked_all=True, leader=leader)
     challengers = election.claimants - {election.elected}
     winners = [instance for instance in challengers if _wins(election, instance)]
     if len(winners) == 1:
         return with_leader(election, winners[0])
-    doubted = {name for name in challengers if election.elected in election.seen[name].rivals}
-    return replace(election, former=election.former | doubted)
+    doubted = {name for name in challengers if election.elected in election.histories[name].rivals}
+    return replace(election, former_leaders=election.former_leaders | doubted)
 
 
 def _keeps_clients(election: Election, now: float) -> bool:
     """Return whether the elected instance says yes, or has only been silent briefly after a yes."""
-    history = election.seen.get(election.elected or "")
+    history = election.histories.get(election.elected or "")
     if history is None or not history.leads:
         return False
     return history.claims or now - history.answered_at <= SILENT_SECONDS
@@ -424,10 +431,10 @@ def _keeps_clients(election: Election, now: float) -> bool:
 
 def _wins(election: Election, claimant: str) -> bool:
     """Return whether there is a sign that the service has elected the claimant."""
-    history = election.seen[claimant]
-    is_doubted = claimant in election.former
+    history = election.histories[claimant]
+    is_doubted = claimant in election.former_leaders
     # A claimant that has never led need not wait for former leaders to give up their claims.
-    opponents = history.rivals if is_doubted else history.rivals - election.former
+    opponents = history.rivals if is_doubted else history.rivals - election.former_leaders
 
     # A trusted follower was promoted. It wins unless an opponent was promoted, too.
     is_trusted = not is_doubted or history.standing is FollowerStanding.PROVEN
@@ -435,7 +442,7 @@ def _wins(election: Election, claimant: str) -> bool:
         return not any(_was_promoted(election, opponent) for opponent in opponents)
 
     # No other claim wins against an elected instance that still says yes.
-    elected = election.seen.get(election.elected or "")
+    elected = election.histories.get(election.elected or "")
     if elected is not None and elected.claims:
         return False
 
@@ -457,14 +464,16 @@ def _wins(election: Election, claimant: str) -> bool:
 
 def _may_replace(election: Election, claimant: str) -> bool:
     """Return whether the claimant has followed certainly enough to take the leader's clients."""
-    history = election.seen[claimant]
+    history = election.histories[claimant]
     if election.leader is None or history.followed_after_start:
         return True
-    return election.seen[election.leader].silent and history.standing >= FollowerStanding.FOLLOWED
+    return (
+        election.histories[election.leader].silent and history.standing >= FollowerStanding.FOLLOWED
+    )
 
 
 def _was_promoted(election: Election, instance: str) -> bool:
-    return instance in election.seen and election.seen[instance].was_promoted
+    return instance in election.histories and election.histories[instance].was_promoted
 
 
 def _has_yielded(election: Election, opponent: str, claimant: str) -> bool:
@@ -473,8 +482,8 @@ def _has_yielded(election: Election, opponent: str, claimant: str) -> bool:
     The opponent must say no. Silence is no sign, and neither is the no of a server that starts or
     stops.
     """
-    history = election.seen.get(opponent)
-    claim = election.seen[claimant]
+    history = election.histories.get(opponent)
+    claim = election.histories[claimant]
     if history is None or history.leads or history.silent or history.ready is False:
         return False
 
@@ -484,12 +493,12 @@ def _has_yielded(election: Election, opponent: str, claimant: str) -> bool:
     if not claim.rivals and (has_stepped_down or history.ready):
         return True
     # The opponent has stepped down for a claimant that has never led, or has really followed.
-    if has_stepped_down and (claimant not in election.former or claim.followed_after_start):
+    if has_stepped_down and (claimant not in election.former_leaders or claim.followed_after_start):
         return True
 
     # Otherwise the no must last. After overlapping claims, all instances must also answer.
     all_answer = all(
-        instance in election.seen and not election.seen[instance].silent
+        instance in election.histories and not election.histories[instance].silent
         for instance in election.running
     )
     return _answer_seconds(history) >= YIELD_SECONDS and (all_answer or not claim.rivals)

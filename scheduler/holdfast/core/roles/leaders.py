@@ -16,21 +16,21 @@ from typing import NamedTuple
 
 from holdfast.core import effects as ef
 from holdfast.core.errors import Conflict, NotFound
-from holdfast.core.pacing import take
+from holdfast.core.pacing import take_first
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Stored
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import Task
 from holdfast.core.roles.election import (
-    Answer,
     Election,
+    RoleAnswer,
     with_answer,
     with_changed_tasks,
     with_leader,
-    with_running,
+    with_running_tasks,
 )
 from holdfast.core.roles.records import ROLES_PATH, elections_to_json, stored_elections
-from holdfast.core.roles.role import Role, role_of
+from holdfast.core.roles.role import EndpointRole, role_of
 from holdfast.core.roles.status import RoleStatus
 from holdfast.mesos.messages import TaskState
 from holdfast.service.extra_model import EndpointSpec
@@ -87,9 +87,9 @@ class EndpointLeaders:
         """The elections, by the name of the endpoint."""
         self._record = elections_to_json(self._elections)
         """The elections as they were last stored."""
-        self._was_deployed = ledger.deployed is not None
+        self._was_deployed = ledger.deployed_config_id is not None
         """Whether the service's first deployment was complete at the previous step."""
-        self._roles: Mapping[str, Role] = {}
+        self._roles: Mapping[str, EndpointRole] = {}
         """The last result of `roles`."""
         self.status: Mapping[str, RoleStatus] = {}
         """The published state, by endpoint. An endpoint is missing until all its instances have
@@ -99,9 +99,9 @@ class EndpointLeaders:
         self._scanned_scopes: dict[str, _EndpointScope] = {}
         """By endpoint, the scope for which all instances have been scanned. While the scope stays
         the same, a step reads only the changed instances."""
-        self.follow()
+        self.follow_changes()
 
-    def follow(self) -> None:
+    def follow_changes(self) -> None:
         """Register with the ledger for changes of instances.
 
         Call this again after a change of svc.yml, because the ledger then drops all registrations.
@@ -111,7 +111,7 @@ class EndpointLeaders:
         self._changed_instances.clear()  # a new registration begins with all instances
         self._changed_instances.update(unprocessed)
 
-    def roles(self, now: float) -> Mapping[str, Role]:
+    def roles(self, now: float) -> Mapping[str, EndpointRole]:
         """Return the current role of each endpoint, by name, for the next step of the core."""
         roles = {}
         for endpoint in self._ledger.service.endpoints:
@@ -122,7 +122,7 @@ class EndpointLeaders:
         self._roles = roles
         return roles
 
-    def heard(self, endpoint: str, answer: Answer, now: float) -> None:
+    def on_answer(self, endpoint: str, answer: RoleAnswer, now: float) -> None:
         """Add the answer of an instance to the election of the endpoint."""
         if endpoint in self._elections:
             self._elections[endpoint] = with_answer(self._elections[endpoint], answer, now)
@@ -135,9 +135,9 @@ class EndpointLeaders:
         election = self._elections.get(endpoint)
         if election is None:
             raise NotFound(f"there is no endpoint {endpoint!r} with a `role`; nothing was changed")
-        if not election.known:
+        if not election.has_asked_all:
             raise Conflict("not all instances were asked yet; nothing was changed. Try again soon")
-        if instance not in election.seen or not election.seen[instance].claims:
+        if instance not in election.histories or not election.histories[instance].claims:
             raise Conflict(
                 f"{instance} does not say that it leads; nothing was changed. This command elects"
                 " nobody: first promote the instance with the tools of the service"
@@ -156,14 +156,14 @@ class EndpointLeaders:
         consume the iterator completely.
         """
         ledger = self._ledger
-        changed_instances = take(self._changed_instances, len(self._changed_instances))
+        changed_instances = take_first(self._changed_instances, len(self._changed_instances))
         endpoints = [endpoint for endpoint in ledger.service.endpoints if endpoint.role is not None]
         elections = {
             endpoint.name: self._election_with_current_tasks(endpoint, changed_instances, now)
             for endpoint in endpoints
         }
         self._scanned_scopes = {endpoint.name: self._scope_of(endpoint) for endpoint in endpoints}
-        self._was_deployed = ledger.deployed is not None
+        self._was_deployed = ledger.deployed_config_id is not None
 
         previous_record = self._record
         record = elections_to_json(elections, previous_record)
@@ -176,7 +176,7 @@ class EndpointLeaders:
         statuses = {
             name: _status_of(election, self.status.get(name), now)
             for name, election in elections.items()
-            if election.known
+            if election.has_asked_all
         }
         # The record and the statuses have now used each election's set of changed instances.
         self._elections = {
@@ -199,7 +199,7 @@ class EndpointLeaders:
                 for switchover in self._ledger.switchovers
             )
             if not is_switching_over:
-                yield ef.Log(status.alarm(endpoint), warning=True)
+                yield ef.Log(status.withheld_warning(endpoint), warning=True)
         elif status.elected is not None:
             yield ef.Log(f"endpoint {endpoint}: {status.leader or 'no instance'} leads")
 
@@ -215,7 +215,9 @@ class EndpointLeaders:
         elected_pod_type = election.elected.rpartition("-")[0]
         if elected_pod_type == endpoint.pod:
             return election
-        return replace(election, elected=None, former=frozenset(), known=False, leader=None)
+        return replace(
+            election, elected=None, former_leaders=frozenset(), has_asked_all=False, leader=None
+        )
 
     def _election_with_current_tasks(
         self, endpoint: EndpointSpec, changed_instances: Iterable[str], now: float
@@ -226,12 +228,15 @@ class EndpointLeaders:
         if self._scanned_scopes.get(endpoint.name) != self._scope_of(endpoint):
             tasks = listening_tasks(ledger.service, ledger.pods, endpoint)
             running = {instance: task.id for instance, task in tasks.items()}
-            return with_running(election, running, now, deployed=self._was_deployed)
+            return with_running_tasks(election, running, now, deployed=self._was_deployed)
 
         task_ids: dict[str, str | None] = {}
         for instance in changed_instances:
             # An instance has no rank if svc.yml no longer asks for it.
-            if type_of(instance) == endpoint.pod and ledger.rank(instance) is not None:
+            if (
+                type_of(instance) == endpoint.pod
+                and ledger.position_if_wanted(instance) is not None
+            ):
                 task = listening_task(ledger.pods.get(instance), endpoint)
                 task_ids[instance] = task.id if task else None
         return with_changed_tasks(election, task_ids, now, deployed=self._was_deployed)
@@ -254,7 +259,9 @@ def _status_of(election: Election, previous: RoleStatus | None, now: float) -> R
         silent = still_silent | newly_silent
     starting = _updated_set(previous.starting, to_check, lambda name: _is_starting(election, name))
     stopped_answering = _updated_set(
-        previous.lapsed, to_check, lambda name: name in silent and name in election.seen
+        previous.stopped_answering,
+        to_check,
+        lambda name: name in silent and name in election.histories,
     )
 
     withheld = election.withheld
@@ -285,12 +292,12 @@ def _is_silent(election: Election, instance: str) -> bool:
     """Return whether the instance runs, but has never answered or has stopped answering."""
     if instance not in election.running:
         return False
-    return instance not in election.seen or election.seen[instance].silent
+    return instance not in election.histories or election.histories[instance].silent
 
 
 def _is_starting(election: Election, instance: str) -> bool:
     """Return whether the instance has answered no while it was not ready."""
-    history = election.seen.get(instance)
+    history = election.histories.get(instance)
     if history is None or history.leads or history.silent:
         return False
     return history.ready is False

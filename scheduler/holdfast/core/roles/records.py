@@ -38,11 +38,13 @@ def elections_to_json(
 
 def _election_to_json(election: Election, previous: Record | None) -> Record:
     late_starters = previous["late"] if previous else []
-    if len(late_starters) != len(election.late):  # the set only grows, so its size shows a change
-        late_starters = sorted(election.late)
+    if len(late_starters) != len(
+        election.late_starters
+    ):  # the set only grows, so its size shows a change
+        late_starters = sorted(election.late_starters)
     return {
         "elected": election.elected,
-        "former": sorted(election.former),
+        "former": sorted(election.former_leaders),
         "late": late_starters,
         "seen": _histories_to_json(election, previous),
     }
@@ -52,8 +54,8 @@ def _histories_to_json(election: Election, previous: Record | None) -> dict[str,
     """Return the encoded answer history of each instance. `previous` is not modified."""
     entries: dict[str, Any] = previous["seen"] if previous else {}
     changed_entries = {}
-    for instance in sorted(election.changed if previous else election.seen):
-        history = election.seen.get(instance)
+    for instance in sorted(election.changed if previous else election.histories):
+        history = election.histories.get(instance)
         entry = None if history is None else _history_to_json(history)
         if entry != entries.get(instance):
             changed_entries[instance] = entry
@@ -88,9 +90,13 @@ def _elections_from_json(record: Record) -> dict[str, Election]:
     return {
         endpoint: Election(
             elected=data["elected"],
-            former=frozenset(data["former"]),
-            seen={instance: _history_from_json(entry) for instance, entry in data["seen"].items()},
-            late=frozenset(data.get("late", ())),  # records of earlier releases lack this key
+            former_leaders=frozenset(data["former"]),
+            histories={
+                instance: _history_from_json(entry) for instance, entry in data["seen"].items()
+            },
+            late_starters=frozenset(
+                data.get("late", ())
+            ),  # records of earlier releases lack this key
         )
         for endpoint, data in record["endpoints"].items()
     }

@@ -20,7 +20,7 @@ FRESH_SECONDS = 5.0
 
 
 @dataclass(frozen=True, slots=True)
-class Role:
+class EndpointRole:
     """The leader and the followers of one endpoint, by fresh answers."""
 
     pod: str
@@ -31,11 +31,11 @@ class Role:
     """Why there is no `leader`; "" if there is one."""
     since: float = 0.0
     """Since when there has been no `leader`, in seconds since the epoch. With a leader: now."""
-    likely: str | None = None
+    likely_leader: str | None = None
     """The instance that had the clients last, unless its fresh answer is that it does not lead."""
     claimants: frozenset[str] = frozenset()
     """The instances that say that they lead."""
-    deny: Container[str] = frozenset()
+    non_leaders: Container[str] = frozenset()
     """The instances that say that they do not lead."""
     followers: Container[str] = frozenset()
     """The non-leaders that are known to have accepted the leader. If the service elects one of
@@ -57,14 +57,16 @@ class _InstancesWithAnswer(Container[str]):
     """The test for the answers of one instance."""
 
     def __contains__(self, instance: object) -> bool:
-        history = self.election.seen.get(instance) if isinstance(instance, str) else None
+        history = self.election.histories.get(instance) if isinstance(instance, str) else None
         return history is not None and _is_fresh(history, self.now) and self.condition(history)
 
 
-def role_of(election: Election, pod_type: str, previous: Role | None, now: float) -> Role:
+def role_of(
+    election: Election, pod_type: str, previous: EndpointRole | None, now: float
+) -> EndpointRole:
     """Return the role of an endpoint at this time. `previous` is the last result for it."""
     claimants = frozenset(
-        instance for instance in election.claimants if _is_fresh(election.seen[instance], now)
+        instance for instance in election.claimants if _is_fresh(election.histories[instance], now)
     )
     non_leaders = _InstancesWithAnswer(election, now, _says_no)
     likely_leader = None if election.elected in non_leaders else election.elected
@@ -72,14 +74,14 @@ def role_of(election: Election, pod_type: str, previous: Role | None, now: float
     since = now
     if doubt and previous is not None and previous.doubt:
         since = previous.since
-    return Role(
+    return EndpointRole(
         pod_type,
         leader=None if doubt else election.leader,
         doubt=doubt or "",
         since=since,
-        likely=likely_leader,
+        likely_leader=likely_leader,
         claimants=claimants,
-        deny=non_leaders,
+        non_leaders=non_leaders,
         followers=_InstancesWithAnswer(election, now, _follows),
     )
 
@@ -102,7 +104,7 @@ def _why_leader_is_unknown(
     election: Election, claimants: frozenset[str], likely_leader: str | None
 ) -> str | None:
     """Return why no instance is certainly the leader; None if the only claimant has the clients."""
-    if not election.known:
+    if not election.has_asked_all:
         return "the instances have not all been asked yet"
     if claimants == {election.leader}:
         return None

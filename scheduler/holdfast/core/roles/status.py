@@ -32,10 +32,10 @@ class RoleStatus:
     """The running instances that do not answer, each with the time since when."""
     starting: frozenset[str] = frozenset()
     """The instances that said no when they were last asked, but were not ready at that time."""
-    lapsed: frozenset[str] = field(default=frozenset(), compare=False)
+    stopped_answering: frozenset[str] = field(default=frozenset(), compare=False)
     """The `silent` instances whose running task has answered earlier."""
 
-    def alarm(self, endpoint: str) -> str:
+    def withheld_warning(self, endpoint: str) -> str:
         """Return the warning for the operator about withheld claims; "" if there are none."""
         if not self.withheld:
             return ""

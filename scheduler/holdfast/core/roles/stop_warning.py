@@ -10,7 +10,7 @@ warning.
 import shlex
 from collections.abc import Mapping
 
-from holdfast.core.records.leading import leads
+from holdfast.core.records.leading import leadership_phrase
 from holdfast.core.roles.status import RoleStatus
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ServiceSpec
@@ -44,6 +44,7 @@ def leader_warning(
         endpoint_name = led_endpoints[0].name
         tool = "the service's own tools"
     return (
-        f"{instance} {leads(endpoint_name)}. If its server stops without a switchover, writes that"
+        f"{instance} {leadership_phrase(endpoint_name)}. If its server stops without a"
+        " switchover, writes that"
         f" no other instance has yet can be LOST. A leader hands over with {tool}"
     )

@@ -19,7 +19,7 @@ from holdfast_executor.contract.stamp import StampCheck
 _MILLISECONDS_PER_SECOND = 1000
 
 
-def count_launch(
+def assign_launch_number(
     ledger: Ledger, reservation: Reservation, now: float
 ) -> tuple[Reservation, StampCheck | None]:
     """Choose the number of a new launch on the reservation.

@@ -22,13 +22,13 @@ from dataclasses import replace
 from holdfast.core.effects import Log
 from holdfast.core.errors import Conflict
 from holdfast.core.instances.volumes import put_volume
+from holdfast.core.records.first_time_work import protect_outdated_instance
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.preparation import note_outdated
 from holdfast.core.records.reservations import Volume
-from holdfast.core.records.stamps import StampRecord, WrongData
+from holdfast.core.records.stamps import StampMismatch, StampRecord
 from holdfast.core.records.task_records import Task
-from holdfast.core.stamps.reports import newest_record, on_unknown_launch
+from holdfast.core.stamps.reports import newest_stamp_record, on_unknown_launch
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast_executor.contract.stamp import (
     OLDER,
@@ -60,7 +60,7 @@ def _record_mismatch(
 
     The stamp is compared again, because an operator may have accepted it since the launch.
     """
-    record = newest_record(ledger, volume)
+    record = newest_stamp_record(ledger, volume)
     stamp_on_disk = mismatch.found
     comparison = judge(record.expected(volume.path, volume.id), stamp_on_disk)
     if comparison == RIGHT:
@@ -68,11 +68,11 @@ def _record_mismatch(
     if comparison == UNKNOWN_LAUNCH:
         # The data is right, and the records are outdated. The next launch will accept this stamp.
         assert stamp_on_disk is not None
-        record_with_launch = record.knowing(stamp_on_disk.generation.launch)
+        record_with_launch = record.with_launch_reached(stamp_on_disk.generation.launch)
         put_volume(ledger, instance, replace(volume, stamp=record_with_launch))
         yield from on_unknown_launch(ledger, instance, volume)
         return
-    wrong_data = WrongData(
+    wrong_data = StampMismatch(
         verdict=comparison,
         since=record.wrong.since if record.wrong else now,
         at=now,
@@ -101,7 +101,7 @@ def without_resolved_mismatches(pod: Pod, task: Task, status: TaskStatus) -> Pod
         wrong_data = volume.stamp.wrong
         if wrong_data is None or wrong_data.while_running:
             return False
-        return task.launched >= wrong_data.at
+        return task.launched_at >= wrong_data.at
 
     if not any(map(is_resolved, pod.local_volumes)):
         return pod
@@ -118,7 +118,10 @@ def _without_task_failures(pod: Pod) -> Pod:
 
     A task that was launched for a run of a plan, such as a backup, keeps its failures.
     """
-    tasks = (task if task.run else replace(task, failures=0, failed=None) for task in pod.tasks)
+    tasks = (
+        task if task.plan_run else replace(task, failure_count=0, last_failure=None)
+        for task in pod.tasks
+    )
     return replace(pod, tasks=tuple(tasks))
 
 
@@ -144,11 +147,13 @@ def accept_data(ledger: Ledger, instance: str) -> str:
     ledger.put_pod(_without_task_failures(ledger.pods[instance]))
     for volume in volumes:
         ledger.observed.forget_stamp(volume.id)
-        put_volume(ledger, instance, replace(volume, stamp=_accepted(volume.stamp), vanished=None))
+        put_volume(
+            ledger, instance, replace(volume, stamp=_accepted_record(volume.stamp), vanished=None)
+        )
     paths = ", ".join(volume.path for volume in volumes)
     reply = f"{instance} continues with the data that is in volume {paths} now"
     if any(_has_unknown_files(volume) for volume in volumes):
-        skipped_work = note_outdated(ledger, instance)  # marks first-time work as done
+        skipped_work = protect_outdated_instance(ledger, instance)  # marks first-time work as done
         if skipped_work:
             reply += f". Note that {skipped_work}"
     return reply
@@ -159,7 +164,7 @@ def _has_unknown_files(volume: Volume) -> bool:
     return wrong_data is not None and wrong_data.verdict != OLDER and not wrong_data.is_empty
 
 
-def _accepted(record: StampRecord) -> StampRecord:
+def _accepted_record(record: StampRecord) -> StampRecord:
     """Return a record without the mismatch, which expects the stamp that the executor found.
 
     So the executor still refuses data that is even older. If the directory had no stamp of this
@@ -169,4 +174,6 @@ def _accepted(record: StampRecord) -> StampRecord:
     generation_on_disk = record.wrong.found
     if generation_on_disk is None or record.wrong.other_volume:
         return StampRecord(record.launches)
-    return StampRecord(record.knowing(generation_on_disk.launch).launches, generation_on_disk)
+    return StampRecord(
+        record.with_launch_reached(generation_on_disk.launch).launches, generation_on_disk
+    )

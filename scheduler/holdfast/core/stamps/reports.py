@@ -16,12 +16,12 @@ from dataclasses import replace
 
 from holdfast.core.effects import Log
 from holdfast.core.instances.volumes import put_volume
+from holdfast.core.records.first_time_work import protect_outdated_instance
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.observed import Observed
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.preparation import note_outdated
 from holdfast.core.records.reservations import Reservation, Volume
-from holdfast.core.records.stamps import StampRecord, WrongData
+from holdfast.core.records.stamps import StampMismatch, StampRecord
 from holdfast.mesos.messages import TaskStatus
 from holdfast_executor.contract.stamp import OLDER, RIGHT, UNKNOWN_LAUNCH, Stamp, judge
 
@@ -32,16 +32,16 @@ A single older stamp proves nothing, because Mesos does not keep the order of re
 """
 
 
-def newest_record(ledger: Ledger, volume: Volume) -> StampRecord:
+def newest_stamp_record(ledger: Ledger, volume: Volume) -> StampRecord:
     """Return the volume's stamp record, updated with the newest generation in memory."""
-    generation = ledger.observed.generations.get(volume.id)
+    generation = ledger.observed.stamp_generations.get(volume.id)
     return volume.stamp if generation is None else volume.stamp.with_report(generation)
 
 
 def with_reported_stamps(ledger: Ledger, reservation: Reservation) -> Reservation:
     """Return the reservation with the newest stamps, or the same object if it has them already."""
     volumes = reservation.volumes
-    records = [newest_record(ledger, volume) for volume in volumes]
+    records = [newest_stamp_record(ledger, volume) for volume in volumes]
     if all(record is volume.stamp for volume, record in zip(volumes, records, strict=True)):
         return reservation
     updated_volumes = tuple(
@@ -72,10 +72,10 @@ def remember_status_stamps(
     for stamp in status.signs.stamps:
         for volume in reservation.volumes:
             if volume.id == stamp.volume and _compare_with_records(ledger, volume, stamp) == RIGHT:
-                ledger.observed.generations[volume.id] = stamp.generation
+                ledger.observed.stamp_generations[volume.id] = stamp.generation
 
 
-def note_report_stamp(
+def on_reported_stamp(
     ledger: Ledger, instance: str, volume: Volume, stamp: Stamp, now: float
 ) -> Iterator[Log]:
     """Process the stamp in a report of the instance's executor, and yield the lines to log.
@@ -85,14 +85,14 @@ def note_report_stamp(
     is stored as wrong data, and further reports are ignored until an operator has decided.
     """
     observed = ledger.observed
-    record = newest_record(ledger, volume)
+    record = newest_stamp_record(ledger, volume)
     is_known_as_set_back = record.wrong is not None and record.wrong.while_running
     if stamp.volume != volume.id or is_known_as_set_back:
         return
 
     seconds_with_older_stamps = _track_report_order(observed, stamp, now)
     if seconds_with_older_stamps >= OVERTAKING_SECONDS:
-        wrong_data = WrongData(OLDER, now, now, stamp.generation, while_running=True)
+        wrong_data = StampMismatch(OLDER, now, now, stamp.generation, while_running=True)
         put_volume(ledger, instance, replace(volume, stamp=replace(record, wrong=wrong_data)))
         text = f"volume {volume.path} of {instance} was set back while its tasks ran"
         yield Log(text, warning=True)
@@ -101,12 +101,12 @@ def note_report_stamp(
     comparison = _compare_with_records(ledger, volume, stamp)
     if comparison not in (RIGHT, UNKNOWN_LAUNCH):
         return
-    observed.generations[volume.id] = stamp.generation
+    observed.stamp_generations[volume.id] = stamp.generation
     # Two stamps cannot wait for the next write: the first stamp of a volume, without which a launch
     # accepts any directory, and a stamp with a launch that the records lack.
     is_first_stamp = volume.stamp.reported is None
     if is_first_stamp or comparison == UNKNOWN_LAUNCH:
-        put_volume(ledger, instance, replace(volume, stamp=newest_record(ledger, volume)))
+        put_volume(ledger, instance, replace(volume, stamp=newest_stamp_record(ledger, volume)))
     if comparison == UNKNOWN_LAUNCH:
         yield from on_unknown_launch(ledger, instance, volume)
 
@@ -116,12 +116,12 @@ def _track_report_order(observed: Observed, stamp: Stamp, now: float) -> float:
 
     Return for how many seconds the reports have had older generations; 0 if this one is not older.
     """
-    newest_generation = observed.generations_of_reports.get(stamp.volume)
+    newest_generation = observed.reported_generations.get(stamp.volume)
     if newest_generation is not None and stamp.generation < newest_generation:
-        older_since = observed.reports_behind.setdefault(stamp.volume, now)
+        older_since = observed.older_reports_since.setdefault(stamp.volume, now)
         return now - older_since
-    observed.generations_of_reports[stamp.volume] = stamp.generation
-    observed.reports_behind.pop(stamp.volume, None)
+    observed.reported_generations[stamp.volume] = stamp.generation
+    observed.older_reports_since.pop(stamp.volume, None)
     return 0.0
 
 
@@ -132,10 +132,12 @@ def on_unknown_launch(ledger: Ledger, instance: str, volume: Volume) -> Iterator
     prepares a new volume, such as a ONCE task that formats it, is marked as done.
     """
     text = f"the stamp of volume {volume.path} of {instance} shows a launch that the records lack"
-    consequence = note_outdated(ledger, instance) or "The instance keeps the data that is there"
+    consequence = (
+        protect_outdated_instance(ledger, instance) or "The instance keeps the data that is there"
+    )
     yield Log(f"{text}. {consequence[0].upper()}{consequence[1:]}", warning=True)
 
 
 def _compare_with_records(ledger: Ledger, volume: Volume, stamp: Stamp) -> str:
     """Return how the stamp relates to the expected one, for example RIGHT or OLDER."""
-    return judge(newest_record(ledger, volume).expected(volume.path, volume.id), stamp)
+    return judge(newest_stamp_record(ledger, volume).expected(volume.path, volume.id), stamp)

@@ -5,7 +5,7 @@ of that task reports its result through its exit code and its last line of outpu
 both into the final status update, and `status.py` keeps them in the task's record. This module
 reads them from that record for `core/backups/` and the API.
 
-The exit codes are the members of `Trouble`, an enum that the backup program defines.
+The exit codes are the members of `FailureCode`, an enum that the backup program defines.
 """
 
 import json
@@ -13,13 +13,13 @@ import re
 from typing import NamedTuple
 
 from holdfast.agent.backup.rules import caveats
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.agent.backup.rules.work import Mode
+from holdfast.core.records.backup_turns import mode_of
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.task_records import NEVER_STARTED, Task
-from holdfast.core.records.turns import mode_of
+from holdfast.core.records.task_records import NEVER_STARTED_STATES, Task
 from holdfast.core.tasks.status import FROM_EXECUTOR
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import PodSpec
@@ -37,15 +37,15 @@ _FAILURES_BEFORE_START = (FailureKind.FETCH, FailureKind.NOT_STARTED, FailureKin
 class BackupEnd(NamedTuple):
     """The result of a backup's task."""
 
-    trouble: Trouble | None
+    failure_code: FailureCode | None
     """Why the task has failed, as a code; None if it has succeeded."""
-    words: str
+    description: str
     """The result for people. If a success has `caveats`, this text describes the caveats."""
-    made: bool = False
+    made_backup: bool = False
     """Whether the task has made a backup. It may also have left the backup to another instance."""
     id: str = ""
     """The id of that backup."""
-    took_server: bool = False
+    killed_server: bool = False
     """Whether the entire container, with the server in it, died of its memory limit."""
     caveats: int = 0
     """The warnings of a success, as a bit mask of `caveats.Caveat`."""
@@ -58,35 +58,35 @@ def backup_end(task: Task) -> BackupEnd:
     if task.state is TaskState.FINISHED:
         caveat_bits, caveat_details = caveats.read(last_line)
         return BackupEnd(
-            trouble=None,
-            words=caveat_details if caveat_bits else last_line,
-            made=message.code is CauseCode.BACKUP_MADE,
+            failure_code=None,
+            description=caveat_details if caveat_bits else last_line,
+            made_backup=message.code is CauseCode.BACKUP_MADE,
             id=message.subject,
             caveats=caveat_bits,
         )
-    if task.stopping is not None:
-        return BackupEnd(Trouble.STOPPED, f"it was stopped: {task.stopping}")
+    if task.stop_cause is not None:
+        return BackupEnd(FailureCode.STOPPED, f"it was stopped: {task.stop_cause}")
 
-    failure = task.failed
+    failure = task.last_failure
     if failure is None or failure.at != task.since:  # the recorded failure is not about this end
-        return BackupEnd(Trouble.OTHER, last_line)
-    exit_code = failure.trouble
+        return BackupEnd(FailureCode.OTHER, last_line)
+    exit_code = failure.backup_failure_code
     if exit_code:
-        return BackupEnd(trouble_of(exit_code), last_line)
+        return BackupEnd(failure_code_of(exit_code), last_line)
     if failure.kind is FailureKind.OUT_OF_MEMORY:  # without an exit code: the executor died, too
-        return BackupEnd(Trouble.OUT_OF_MEMORY, last_line, took_server=True)
-    return BackupEnd(Trouble.OTHER, _EXIT_CODE_PREFIX.sub("", failure.text) or last_line)
+        return BackupEnd(FailureCode.OUT_OF_MEMORY, last_line, killed_server=True)
+    return BackupEnd(FailureCode.OTHER, _EXIT_CODE_PREFIX.sub("", failure.text) or last_line)
 
 
-def trouble_of(exit_code: int) -> Trouble:
+def failure_code_of(exit_code: int) -> FailureCode:
     """Return the failure code for an exit code; OTHER for an exit code that has no meaning.
 
     The backup program of release 0.3.0 exits with 1, which is OTHER, after any failure.
     """
-    return next((code for code in Trouble if code == exit_code), Trouble.OTHER)
+    return next((code for code in FailureCode if code == exit_code), FailureCode.OTHER)
 
 
-def owing_after(pod: Pod, spec: PodSpec) -> list[tuple[Task, str]]:
+def backups_with_missed_after(pod: Pod, spec: PodSpec) -> list[tuple[Task, str]]:
     """Return the backup tasks whose `after` command may not have run, each with a warning.
 
     In svc.yml, a backup can have a shell command `before`, which for example locks tables, and a
@@ -105,11 +105,11 @@ def owing_after(pod: Pod, spec: PodSpec) -> list[tuple[Task, str]]:
         if task is None or not _died_with_executor(task):
             continue
         if mode_of(pod, task, backup) is Mode.BACK_UP:
-            tasks_with_warnings.append((task, after_not_run(backup.name, pod.name)))
+            tasks_with_warnings.append((task, missed_after_warning(backup.name, pod.name)))
     return tasks_with_warnings
 
 
-def after_not_run(backup: str, instance: str) -> str:
+def missed_after_warning(backup: str, instance: str) -> str:
     """Return the warning about `after`. It says "may", as the backup's progress is not known."""
     return (
         f"`after` of backup {backup} may NOT have run. Undo by hand what `before` has left in"
@@ -119,9 +119,9 @@ def after_not_run(backup: str, instance: str) -> str:
 
 def _died_with_executor(task: Task) -> bool:
     """Return whether the task may have started, and has ended without an update of its executor."""
-    if not task.dead or task.state is TaskState.FINISHED or task.state in NEVER_STARTED:
+    if not task.dead or task.state is TaskState.FINISHED or task.state in NEVER_STARTED_STATES:
         return False
-    failure = task.failed
+    failure = task.last_failure
     if failure is not None and failure.at == task.since and failure.kind in _FAILURES_BEFORE_START:
         return False
     source = json.loads(task.last_status or "{}").get("source", FROM_EXECUTOR)

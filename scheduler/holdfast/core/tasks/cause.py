@@ -15,15 +15,15 @@ The module has three parts:
 import re
 from dataclasses import dataclass, replace
 
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.agent.ceph.rules.faults import Fault, error_in
 from holdfast.core.instances.limits import raised_limits
-from holdfast.core.records.causes import Cause, CauseCode, reported
+from holdfast.core.records.causes import Cause, CauseCode, plain_cause
 from holdfast.core.records.failures import FailureKind, LastFailure, next_failure
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import Task
-from holdfast.core.tasks.missing import not_started, with_remedy
-from holdfast.core.tasks.normal_end import normal_end
+from holdfast.core.tasks.missing_programs import describe_executor_exit, with_remedy
+from holdfast.core.tasks.normal_end import why_ended_normally
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import (
     OVER_MEMORY,
@@ -37,13 +37,13 @@ from holdfast.service.model import PodSpec
 from holdfast.service.redact import without_logins
 from holdfast_executor.contract.masking import Mask
 
-HEALTH_CHECKED = "REASON_TASK_HEALTH_CHECK_STATUS_UPDATED"
+HEALTH_CHECK_UPDATED = "REASON_TASK_HEALTH_CHECK_STATUS_UPDATED"
 """The `reason` of a status update with a new result of the health check."""
 
-CHECKED = "REASON_TASK_CHECK_STATUS_UPDATED"
+READINESS_CHECK_UPDATED = "REASON_TASK_CHECK_STATUS_UPDATED"
 """The `reason` of a status update with a new result of the readiness check."""
 
-LONGEST = 500
+MAX_MESSAGE_LENGTH = 500
 """How many characters of a message are kept."""
 
 AGENT_LOSS_SECONDS = 300.0
@@ -94,13 +94,13 @@ def message_for_record(
 
     If the task has made a backup, the result also has a code for that, and the id of the backup.
     """
-    text = cause(status, spec, staging=staging, executor_mb=executor_mb, host=host)
+    text = describe_status(status, spec, staging=staging, executor_mb=executor_mb, host=host)
     if status.state is TaskState.FINISHED and Sign.BACKUP_MADE in status.signs:
         return Cause(CauseCode.BACKUP_MADE, text, backup_id_in(status.message))
-    return reported(text)
+    return plain_cause(text)
 
 
-def cause(
+def describe_status(
     status: TaskStatus,
     spec: PodSpec,
     *,
@@ -136,7 +136,9 @@ def cause(
         text = _with_secrets_masked(status.message, spec)
     else:
         text = status.message
-    return with_remedy(without_logins(text)[:LONGEST], host, image=spec.image is not None)
+    return with_remedy(
+        without_logins(text)[:MAX_MESSAGE_LENGTH], host, image=spec.image is not None
+    )
 
 
 def _explain_memory_limit(limit_mb: int, executor_mb: float, is_from_executor: bool) -> str:
@@ -168,7 +170,7 @@ def _explain_early_executor_exit(message: str, spec: PodSpec, host: str) -> str:
     """Return the likely reason why the executor has ended before it started the task."""
     limits = raised_limits(spec)
     if not limits:
-        return not_started(host)
+        return describe_executor_exit(host)
     names = ", ".join(limit.name for limit in limits)
     return (
         f"{message} before it started the task: the agent may lack CAP_SYS_RESOURCE, which it"
@@ -194,7 +196,7 @@ def ended_unnoticed(status: TaskStatus) -> bool:
     return status.state is TaskState.GONE and status.reason == "REASON_RECONCILIATION"
 
 
-def kind_of(status: TaskStatus) -> FailureKind:
+def failure_kind_of(status: TaskStatus) -> FailureKind:
     """Return the kind of failure for a status update that is known to be a failure."""
     if status.state not in _KIND_BY_STATE or ended_with_agent(status):
         return FailureKind.AGENT_LOST
@@ -217,8 +219,8 @@ def failure_after_status(task: Task, status: TaskStatus, message: str, now: floa
     new failure is counted together with the earlier failures. In two cases the earlier failure
     explains more than the new one, and so its text stays.
     """
-    kind = kind_of(status)
-    previous = task.failed
+    kind = failure_kind_of(status)
+    previous = task.last_failure
     if previous is not None:
         if kind is FailureKind.AGENT_LOST and _may_explain_agent_loss(previous, now):
             return previous
@@ -253,7 +255,7 @@ def _is_still_damaged(
     The damage is then still the better explanation. A repaired damage does not count, because
     `task.failures` begins at zero again after a restart, and after a long run.
     """
-    if kind is not FailureKind.NOT_STARTED or not task.failures:
+    if kind is not FailureKind.NOT_STARTED or not task.failure_count:
         return False
     was_damaged = bool(previous.damaged_volumes)
     if previous.kind is FailureKind.NOT_STARTED and _storage_fault(previous.text) is Fault.DAMAGED:
@@ -270,23 +272,25 @@ def _storage_fault(message: str) -> Fault | None:
 def with_backup_exit_code(failure: LastFailure, status: TaskStatus) -> LastFailure:
     """Return the failure of a backup's task with the exit code of the backup program.
 
-    The exit codes are the members of the program's enum `Trouble`, and the stored field has the
+    The exit codes are the members of the program's enum `FailureCode`, and the stored field has the
     same name. The code is 0 unless the program has exited by itself.
     """
     exit_code = exit_code_in(status.message) if status.state is TaskState.FAILED else 0
-    if exit_code == Trouble.OUT_OF_MEMORY:
+    if exit_code == FailureCode.OUT_OF_MEMORY:
         failure = replace(failure, kind=FailureKind.OUT_OF_MEMORY)
     elif failure.kind is FailureKind.OUT_OF_MEMORY and exit_code:
-        exit_code = Trouble.OUT_OF_MEMORY  # the kernel has killed one of the program's processes
-    return replace(failure, trouble=int(exit_code))
+        exit_code = (
+            FailureCode.OUT_OF_MEMORY
+        )  # the kernel has killed one of the program's processes
+    return replace(failure, backup_failure_code=int(exit_code))
 
 
-def fetch_failed(failure: LastFailure, error_text: str) -> LastFailure:
+def with_launch_error(failure: LastFailure, error_text: str) -> LastFailure:
     """Return the failure of a launch with the error that was later read from its sandbox."""
     kind = _kind_by_signs(signs_in(error_text)) or failure.kind
     if kind is FailureKind.DISK_FULL:
         error_text = f"the disk of the agent is full: {error_text}"
-    return replace(failure, kind=kind, text=error_text[:LONGEST])
+    return replace(failure, kind=kind, text=error_text[:MAX_MESSAGE_LENGTH])
 
 
 # -- explanations for a pod instance --------------------------------------------------------------
@@ -312,7 +316,7 @@ def instance_cause(pod: Pod) -> InstanceCause | None:
     also kills the server.
     """
     causes = [task_cause for task in pod.tasks if (task_cause := _task_cause(task)) is not None]
-    job_names = {task.name for task in pod.tasks if task.run}
+    job_names = {task.name for task in pod.tasks if task.plan_run}
 
     def priority(candidate: InstanceCause) -> tuple[bool, bool, float]:
         is_present = not candidate.over
@@ -327,19 +331,21 @@ def instance_cause(pod: Pod) -> InstanceCause | None:
 def _task_cause(task: Task) -> InstanceCause | None:
     """Return the problem or the last failure of one task; None if the task explains nothing."""
     is_not_ready = task.state is TaskState.RUNNING and not task.ready
-    should_be_ready = not task.paused and not task.stopping
+    should_be_ready = not task.paused and not task.stop_cause
     # After a failure, a task may need long to get ready. That failure is the better explanation.
-    if is_not_ready and should_be_ready and not task.failures:
+    if is_not_ready and should_be_ready and not task.failure_count:
         text = task.message.text or "its readiness check has not succeeded yet"
         not_ready = LastFailure(FailureKind.NOT_READY, text, task.since, times=1, first=task.since)
         return InstanceCause(task.name, not_ready, over=False)
-    if task.failed is None:
+    if task.last_failure is None:
         return None
-    has_succeeded_since = task.state is TaskState.FINISHED and task.since > task.failed.at
-    if has_succeeded_since and task.run:
+    has_succeeded_since = task.state is TaskState.FINISHED and task.since > task.last_failure.at
+    if has_succeeded_since and task.plan_run:
         return None  # the old failure of a plan's job says nothing about the instance
-    is_over = task.running or has_succeeded_since or _had_recovered_before_stop(task, task.failed)
-    return InstanceCause(task.name, task.failed, is_over)
+    is_over = (
+        task.running or has_succeeded_since or _had_recovered_before_stop(task, task.last_failure)
+    )
+    return InstanceCause(task.name, task.last_failure, is_over)
 
 
 def _had_recovered_before_stop(task: Task, failure: LastFailure) -> bool:
@@ -347,14 +353,16 @@ def _had_recovered_before_stop(task: Task, failure: LastFailure) -> bool:
 
     Such a planned stop must not make the old failure look like a present problem.
     """
-    if task.stopping is None or task.launched < failure.at or task.paused:
+    if task.stop_cause is None or task.launched_at < failure.at or task.paused:
         return False
     if task.live:
         return task.ready
-    return normal_end(task) is not None and task.since - task.launched >= RECOVERED_SECONDS
+    return (
+        why_ended_normally(task) is not None and task.since - task.launched_at >= RECOVERED_SECONDS
+    )
 
 
-def why_agent_ended(pod: Pod | None, agent_lost_at: float) -> str:
+def full_disk_prefix(pod: Pod | None, agent_lost_at: float) -> str:
     """Return a prefix for a message about the instance's lost agent, if a full disk may explain it.
 
     Otherwise return "".
@@ -365,18 +373,18 @@ def why_agent_ended(pod: Pod | None, agent_lost_at: float) -> str:
     return f"{last_cause.failed.text}. A full disk ends a Mesos agent: "
 
 
-def often(failures: int) -> str:
+def how_often(failures: int) -> str:
     """Return a number of consecutive failures as a part of a message."""
     return "once" if failures == 1 else f"{failures} times in a row"
 
 
-def how_failed(task: Task) -> str:
+def describe_failures(task: Task) -> str:
     """Return how often the task has failed, and why it failed the last time."""
-    summary = f"{task.name} failed {often(task.failures)}"
-    reason = task.failed.text if task.failed else task.message.text
-    if task.failed and task.failed.kind is FailureKind.AGENT_LOST:
+    summary = f"{task.name} failed {how_often(task.failure_count)}"
+    reason = task.last_failure.text if task.last_failure else task.message.text
+    if task.last_failure and task.last_failure.kind is FailureKind.AGENT_LOST:
         return f"{summary}, and then {reason}"  # `task.failures` does not count a lost agent
     if not reason:
         return summary
-    label = "last: " if task.failures > 1 else ""
+    label = "last: " if task.failure_count > 1 else ""
     return f"{summary} ({label}{reason})"

@@ -15,19 +15,19 @@ which holds all records of the service, or must be logged:
 
 from dataclasses import replace
 
-from holdfast.agent.backup.rules.trouble import Trouble
-from holdfast.core.instances.after_replace import owe_restarts
+from holdfast.agent.backup.rules.failure_codes import FailureCode
+from holdfast.core.instances.after_replace import mark_dependents_for_restart
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.half_restored import restore_again
-from holdfast.core.instances.homes import addresses, home_of, restored_words
-from holdfast.core.instances.pod_plans import has_taken_over
+from holdfast.core.instances.homes import addresses, describe_restored_address, home_of
+from holdfast.core.instances.pod_plans import is_replacement_complete
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import Task
 from holdfast.core.tasks.launch_errors import request_launch_error
-from holdfast.core.tasks.normal_end import normal_end
+from holdfast.core.tasks.normal_end import why_ended_normally
 from holdfast.core.tasks.volume_faults import record_missing_volume
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign
@@ -51,7 +51,10 @@ def store_changed_instance(
     old_task = next(old_task for old_task in old_pod.tasks if old_task.id == status.task_id)
     if task.state is not old_task.state:
         outbox.log(f"{pod.name}: task {task.name} {_describe_state(ledger, pod, task, status)}")
-    if task.failed is not old_task.failed or task.failures > old_task.failures:
+    if (
+        task.last_failure is not old_task.last_failure
+        or task.failure_count > old_task.failure_count
+    ):
         _report_failure(ledger, outbox, pod, old_task, task, status, now)
     if task.dead and not old_task.dead:
         _handle_refused_volumes(ledger, outbox, pod.name, status, now)
@@ -61,36 +64,47 @@ def _store_with_completed_work(
     ledger: Ledger, outbox: Outbox, old_pod: Pod, pod: Pod, task: Task
 ) -> Pod:
     """Store and return the instance, with a completed deployment, replacement or move."""
-    config_id = task.reached  # the configuration under which the task has last reached its goal
-    if config_id and pod.deployed != config_id and ledger.configs.is_deployed(pod, config_id):
-        pod = replace(pod, deployed=config_id)
+    config_id = (
+        task.goal_reached_under
+    )  # the configuration under which the task has last reached its goal
+    if (
+        config_id
+        and pod.deployed_config_id != config_id
+        and ledger.configs.is_deployed(pod, config_id)
+    ):
+        pod = replace(pod, deployed_config_id=config_id)
 
     # The test uses the old `deployed`. If the instance was replaced before it was ever deployed,
     # the deploy plan prepares it again, and the steps of the plan `replace` do not apply.
-    completes_replacement = pod.replaced is not None and has_taken_over(
-        ledger.service, replace(pod, deployed=old_pod.deployed)
+    completes_replacement = pod.predecessor is not None and is_replacement_complete(
+        ledger.service, replace(pod, deployed_config_id=old_pod.deployed_config_id)
     )
     if completes_replacement:
-        pod = replace(pod, replaced=None)
-    completes_move = pod.moved is not None and task.running and not is_down(ledger, pod)
+        pod = replace(pod, predecessor=None)
+    completes_move = (
+        pod.address_before_move is not None and task.running and not is_down(ledger, pod)
+    )
     if completes_move:
-        pod = replace(pod, moved=None)
+        pod = replace(pod, address_before_move=None)
     ledger.put_pod(pod)
 
-    # `owe_restarts` marks the other instances in their records, and returns their names.
+    # `mark_dependents_for_restart` marks the other instances in their records, and returns their
+    # names.
     if completes_move:
-        for instance in owe_restarts(ledger, pod, "has moved"):
+        for instance in mark_dependents_for_restart(ledger, pod, "has moved"):
             outbox.log(f"{instance} will be restarted, because {pod.name} has moved")
     if completes_replacement:
         _log_completed_restore(ledger, outbox, old_pod, pod)
-        for instance in owe_restarts(ledger, pod):
+        for instance in mark_dependents_for_restart(ledger, pod):
             outbox.log(f"{instance} will be restarted, because {pod.name} was replaced")
     return pod
 
 
 def _log_completed_restore(ledger: Ledger, outbox: Outbox, old_pod: Pod, pod: Pod) -> None:
     """Log the end of a replacement that was a restore, as a warning if the address has changed."""
-    old_home = old_pod.home  # the agent and the ports before the restore; None without a restore
+    old_home = (
+        old_pod.address_before_restore
+    )  # the agent and the ports before the restore; None without a restore
     if old_home is None:
         return
     new_home = home_of(pod)
@@ -101,12 +115,12 @@ def _log_completed_restore(ledger: Ledger, outbox: Outbox, old_pod: Pod, pod: Po
     # A restore with caveats has logged a warning. A plain success must not follow that warning.
     has_caveats = result is not None and bool(result.caveats)
     if has_new_address or not has_caveats:
-        outbox.log(restored_words(pod.name, old_home, new_home), warning=has_new_address)
+        outbox.log(describe_restored_address(pod.name, old_home, new_home), warning=has_new_address)
 
 
 def _describe_state(ledger: Ledger, pod: Pod, task: Task, status: TaskStatus) -> str:
     """Return the end of the log line about the task's new state."""
-    stop_reason = normal_end(task)
+    stop_reason = why_ended_normally(task)
     if stop_reason is None:
         detail = f" ({task.message})" if task.message.text and not task.live else ""
         return f"is {task.state}{detail}"
@@ -127,19 +141,19 @@ def _report_failure(
     now: float,
 ) -> None:
     """Count a new failure, request its details if Mesos gives none, and log the backoff."""
-    failure = task.failed
+    failure = task.last_failure
     # With this exit code, the check before a backup says that another instance makes the backup.
-    if failure is not None and failure.trouble == Trouble.LEFT_TO_ANOTHER:
+    if failure is not None and failure.backup_failure_code == FailureCode.LEFT_TO_ANOTHER:
         return
-    if failure is not None and failure is not old_task.failed:
+    if failure is not None and failure is not old_task.last_failure:
         outbox.count(f"task_failures.{failure.kind}")
         if failure.kind is FailureKind.FETCH and status.source != "SOURCE_EXECUTOR":
             request_launch_error(ledger, outbox, pod, task.id)
         elif old_task.state is TaskState.STAGING and Sign.EXECUTOR_TERMINATED in status.signs:
             request_launch_error(ledger, outbox, pod, task.id, executor_ended_at=failure.at)
-    if task.failures > old_task.failures and task.not_before > now:
-        pause = task.not_before - now
-        outbox.log(f"{pod.name}: failed {task.failures} times; next try in {pause:.0f} s")
+    if task.failure_count > old_task.failure_count and task.backoff_ends_at > now:
+        pause = task.backoff_ends_at - now
+        outbox.log(f"{pod.name}: failed {task.failure_count} times; next try in {pause:.0f} s")
 
 
 def _handle_refused_volumes(

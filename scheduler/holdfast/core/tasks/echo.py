@@ -26,9 +26,9 @@ from collections.abc import Iterable
 from math import inf
 
 from holdfast.core.effects import Effect, Log, Reconcile
-from holdfast.core.records.unrecorded import NOWHERE
+from holdfast.core.records.unrecorded import MADE_UP_AGENT_ID
 
-PREFIX = "holdfast-ping-"
+ECHO_TASK_PREFIX = "holdfast-ping-"
 """The id of the made-up task is this prefix and a number. The id of a real task contains `__`."""
 
 VALID_SECONDS = 2.0
@@ -37,7 +37,7 @@ VALID_SECONDS = 2.0
 If echoes are always slow, their delay is added. Otherwise nothing could ever stop.
 """
 
-AGAIN_SECONDS = 5.0
+ANSWER_TIMEOUT_SECONDS = 5.0
 """After this time without an answer, a new question takes the place of the open question."""
 
 RETRY_SECONDS = 0.5
@@ -50,7 +50,8 @@ NO_ECHO = "the Mesos master has yet to confirm that no other instance has failed
 """The reason that operators see for a stop that waits for an echo."""
 
 _UNANSWERED_WARNING = (
-    f"the Mesos master's answers take over {AGAIN_SECONDS:.0f} s, or do not come. Updates, moves,"
+    f"the Mesos master's answers take over {ANSWER_TIMEOUT_SECONDS:.0f} s, or do not come."
+    " Updates, moves,"
     " maintenance and replacements wait for one. Check the master's load, and the network to it"
 )
 
@@ -62,9 +63,9 @@ class Echo:
     """
 
     def __init__(self) -> None:
-        self._proven = -inf
+        self._proven_until = -inf
         """When the last answered question was sent. All events up to that time have arrived."""
-        self.heard_until = -inf
+        self.confirmed_until = -inf
         """The time up to which each service has also processed all events of the master."""
         self._lagging_services: dict[str, float] = {}
         """The services that have yet to process events which arrived before the last echo. The
@@ -86,27 +87,27 @@ class Echo:
         self._waiting_services: set[str] = set()
         """The services that have lacked a valid echo, and need a step when the next echo comes."""
 
-    def proves(self, service: str, now: float, since: float = -inf) -> bool:
+    def has_valid_echo(self, service: str, now: float, since: float = -inf) -> bool:
         """Return whether the service has a valid echo, whose question was not sent before `since`.
 
         If not, a question is sent at the end of this step. The echo then causes a step of the
         service, in which the caller can try again.
         """
         oldest_valid = max(since, now - VALID_SECONDS - min(self._last_two_delays))
-        proven_until = self._lagging_services.get(service, self._proven)
+        proven_until = self._lagging_services.get(service, self._proven_until)
         if proven_until < oldest_valid:
             self._waiting_services.add(service)
             return False
         # Renew the proof when half of its time is over, so that a large update need not pause.
-        if self._proven < now - VALID_SECONDS / 2 and self._open_question_at is None:
-            self.want(now)
+        if self._proven_until < now - VALID_SECONDS / 2 and self._open_question_at is None:
+            self.request_echo(now)
         return True
 
-    def want(self, now: float) -> None:
+    def request_echo(self, now: float) -> None:
         """Have questions sent until `confirmed_until` reaches this time."""
         self._requested_at = now
 
-    def caught_up(self, service: str) -> None:
+    def on_caught_up(self, service: str) -> None:
         """Record that the service is about to process all its queued events, or was removed."""
         self._lagging_services.pop(service, None)
 
@@ -115,8 +116,8 @@ class Echo:
 
         Call this only while the framework is subscribed.
         """
-        self.heard_until = min(self._lagging_services.values(), default=self._proven)
-        is_needed = bool(self._waiting_services) or self._requested_at > self._proven
+        self.confirmed_until = min(self._lagging_services.values(), default=self._proven_until)
+        is_needed = bool(self._waiting_services) or self._requested_at > self._proven_until
         if not is_needed or now < self._next_question_at:
             return []
 
@@ -130,12 +131,12 @@ class Echo:
 
         self._question_number += 1
         self._open_question_at = now
-        self._next_question_at = now + AGAIN_SECONDS
+        self._next_question_at = now + ANSWER_TIMEOUT_SECONDS
         # The agent id is made up, too. For an unknown agent, even a new master answers immediately.
-        effects.append(Reconcile(((self._question_task_id, NOWHERE),)))
+        effects.append(Reconcile(((self._question_task_id, MADE_UP_AGENT_ID),)))
         return effects
 
-    def came(self, task_id: str, lagging_services: Iterable[str], now: float) -> list[str]:
+    def on_echo(self, task_id: str, lagging_services: Iterable[str], now: float) -> list[str]:
         """Process an echo, and return the services that have waited for it.
 
         `lagging_services` still have earlier events in their queues, so the echo does not count for
@@ -145,37 +146,37 @@ class Echo:
         if task_id != self._question_task_id or asked_at is None:
             return []
         # A service that was already lagging keeps its older time.
-        newly_lagging = dict.fromkeys(lagging_services, self._proven)
+        newly_lagging = dict.fromkeys(lagging_services, self._proven_until)
         self._lagging_services = newly_lagging | self._lagging_services
-        delay = min(AGAIN_SECONDS, now - asked_at)
+        delay = min(ANSWER_TIMEOUT_SECONDS, now - asked_at)
         self._last_two_delays = (self._last_two_delays[1], delay)
-        self._proven = asked_at
+        self._proven_until = asked_at
         self._open_question_at = None
         self._next_question_at = -inf
         waiting_services = sorted(self._waiting_services)
         self._waiting_services = set()
         return waiting_services
 
-    def failed(self, now: float) -> None:
+    def on_call_failed(self, now: float) -> None:
         """Allow a new question soon, because the call with the last question has failed."""
         self._next_question_at = min(self._next_question_at, now + RETRY_SECONDS)
 
-    def disconnected(self) -> None:
+    def on_disconnected(self) -> None:
         """Drop the proof and the open question, because the subscription has ended."""
-        self._proven = -inf
-        self.heard_until = -inf
+        self._proven_until = -inf
+        self.confirmed_until = -inf
         self._lagging_services = {}
         self._open_question_at = None
         self._next_question_at = -inf
 
     @property
     def _question_task_id(self) -> str:
-        return f"{PREFIX}{self._question_number}"
+        return f"{ECHO_TASK_PREFIX}{self._question_number}"
 
 
 def is_echo(task_id: str) -> bool:
     """Return whether this is the id of a made-up task, so that its status update is an echo."""
-    return task_id.startswith(PREFIX) and task_id.removeprefix(PREFIX).isdigit()
+    return task_id.startswith(ECHO_TASK_PREFIX) and task_id.removeprefix(ECHO_TASK_PREFIX).isdigit()
 
 
 def asks_for_echo(call: Effect) -> bool:

@@ -42,7 +42,7 @@ def record_encryption_from_status(ledger: Ledger, pod: Pod, signs: Signs, now: f
             continue
         identifier = _expected_identifier(ledger, volume.id, encryption)
         if identifier in signs.encrypted:
-            with_proof = _proven(encryption, identifier, now)
+            with_proof = _with_proof(encryption, identifier, now)
             _store_if_changed(ledger, pod.name, volume, replace(with_proof, fault=""))
 
 
@@ -58,12 +58,12 @@ def record_encryption_from_report(
         if encryption.secret and volume.id not in ledger.keys.known:
             # The key is derived from a secret, but has no record yet. That is so for a clone of
             # another volume, and after the records were rebuilt. Have the key's record written.
-            ledger.key_orders.append(
+            ledger.key_effects.append(
                 KeepKey(
                     volume.id, ledger.service.name, encryption.secret, identifier, encryption.origin
                 )
             )
-        _store_if_changed(ledger, instance, volume, _proven(encryption, identifier, now))
+        _store_if_changed(ledger, instance, volume, _with_proof(encryption, identifier, now))
         return
 
     # The report has no key, or another key. That counts only if the executor could read the
@@ -80,7 +80,7 @@ def _expected_identifier(ledger: Ledger, volume_id: str, encryption: Encryption)
     return encryption.identifier or (key.identifier if key is not None else "")
 
 
-def _proven(encryption: Encryption, identifier: str, now: float) -> Encryption:
+def _with_proof(encryption: Encryption, identifier: str, now: float) -> Encryption:
     """Return the record with the proof. No executor may set this volume up as new again."""
     return replace(encryption, new=False, identifier=identifier, proven=encryption.proven or now)
 

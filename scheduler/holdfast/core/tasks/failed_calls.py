@@ -41,7 +41,7 @@ class FailedCalls:
         self._pending_declines: dict[tuple[str, ...], _PendingDecline] = {}
         """By the offer ids of the failed call."""
 
-    def failed(self, call: Accept | Decline, task_ids: tuple[str, ...], now: float) -> None:
+    def on_call_failed(self, call: Accept | Decline, task_ids: tuple[str, ...], now: float) -> None:
         """Schedule a DECLINE of the call's offers. `task_ids` are the tasks that it may launch."""
         pending = self._pending_declines.get(call.offer_ids)
         if pending is None:
@@ -58,7 +58,7 @@ class FailedCalls:
         self._pending_declines.clear()
 
     @property
-    def open(self) -> bool:
+    def has_pending_declines(self) -> bool:
         """Whether any DECLINE is not yet known to have succeeded."""
         return bool(self._pending_declines)
 

@@ -14,13 +14,13 @@ With a `shutdown-delay` in svc.yml, the first KILL waits, so that clients can le
 from collections.abc import Iterator
 from math import inf
 
-from holdfast.core.pacing import SLICE, Alarms, take
+from holdfast.core.pacing import SLICE, Alarms, take_first
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 
-AGAIN_SECONDS = 5.0
+KILL_AGAIN_SECONDS = 5.0
 """The time between two KILL calls for the same task."""
 
 MAX_REMEMBERED_TASKS = 10_000
@@ -44,12 +44,12 @@ class TaskKiller:
     """The timing of the KILL calls for single tasks. Times are seconds since the epoch."""
 
     def __init__(self) -> None:
-        self._at: dict[str, float] = {}
+        self._last_kill_at: dict[str, float] = {}
         """When the last KILL was sent, by task id."""
         self._delay_started_at: dict[str, float] = {}
         """When the shutdown delay began, by task id."""
 
-    def may(self, task: Task, shutdown_delay: float, now: float) -> bool:
+    def is_delay_over(self, task: Task, shutdown_delay: float, now: float) -> bool:
         """Return whether clients have had `shutdown_delay` seconds to leave the task.
 
         The first call for a task starts the delay, so the delay starts again in a new scheduler. A
@@ -62,23 +62,23 @@ class TaskKiller:
         started_at = self._delay_started_at.setdefault(task.id, now)
         return now - started_at >= shutdown_delay
 
-    def begin(self, task_id: str, now: float) -> bool:
+    def try_register_kill(self, task_id: str, now: float) -> bool:
         """Record a KILL at this time, and return True. Return False if the last one is too recent.
 
         The caller sends the KILL only after True.
         """
-        if now - self._at.get(task_id, _NEVER) < AGAIN_SECONDS:
+        if now - self._last_kill_at.get(task_id, _NEVER) < KILL_AGAIN_SECONDS:
             return False
-        if len(self._at) > MAX_REMEMBERED_TASKS:
-            self._at.clear()
-        self._at[task_id] = now
+        if len(self._last_kill_at) > MAX_REMEMBERED_TASKS:
+            self._last_kill_at.clear()
+        self._last_kill_at[task_id] = now
         return True
 
     def next_kill_at(self, task: Task, shutdown_delay: float, now: float) -> float:
         """Return when the task's shutdown delay ends, or else when its KILL must be repeated."""
-        if not self.may(task, shutdown_delay, now):
+        if not self.is_delay_over(task, shutdown_delay, now):
             return self._delay_started_at[task.id] + shutdown_delay
-        return self._at.get(task.id, now) + AGAIN_SECONDS
+        return self._last_kill_at.get(task.id, now) + KILL_AGAIN_SECONDS
 
 
 class PendingKills:
@@ -114,16 +114,16 @@ class PendingKills:
         one, and must consume the iterator completely. The alarms depend on both.
         """
         ledger = self._ledger
-        changed = take(self._changes, _MAX_CHANGES_PER_STEP)
-        self._queue.update(dict.fromkeys(filter(ledger.index.has_to_kill, changed)))
-        self._queue.update(dict.fromkeys(self._alarms.due(now)))
+        changed = take_first(self._changes, _MAX_CHANGES_PER_STEP)
+        self._queue.update(dict.fromkeys(filter(ledger.index.may_have_tasks_to_kill, changed)))
+        self._queue.update(dict.fromkeys(self._alarms.take_due(now)))
         if not self._queue:
             return
 
         next_kill_by_instance: dict[str, float] = {}
-        for pod, task in self._tasks_to_kill(take(self._queue, MAX_INSTANCES_PER_STEP)):
+        for pod, task in self._tasks_to_kill(take_first(self._queue, MAX_INSTANCES_PER_STEP)):
             shutdown_delay = ledger.shutdown_delay(pod.type)
-            if self._killer.may(task, shutdown_delay, now):
+            if self._killer.is_delay_over(task, shutdown_delay, now):
                 yield task.id, pod.reservation.agent_id if pod.reservation else None
             alarm_at = self._killer.next_kill_at(task, shutdown_delay, now) - ALARM_MARGIN_SECONDS
             earliest_so_far = next_kill_by_instance.get(pod.name, inf)
@@ -139,15 +139,17 @@ class PendingKills:
         ledger = self._ledger
         index = ledger.index
         tasks = []
-        retired_ids = (retired_id for name in instances for retired_id in index.alive_of(name))
-        for retired_id in index.in_order(retired_ids):
-            former_pod = ledger.retired[retired_id].former
+        retired_ids = (
+            retired_id for name in instances for retired_id in index.live_retired_of(name)
+        )
+        for retired_id in index.oldest_first(retired_ids):
+            former_pod = ledger.retired[retired_id].former_record
             for task in former_pod.tasks:
                 if task.live:
                     tasks.append((former_pod, task))
-        for instance in index.in_order(name for name in instances if name in ledger.pods):
+        for instance in index.oldest_first(name for name in instances if name in ledger.pods):
             pod = ledger.pods[instance]
             for task in pod.tasks:
-                if task.live and task.stopping:
+                if task.live and task.stop_cause:
                     tasks.append((pod, task))
         return tasks

@@ -17,8 +17,8 @@ from holdfast.core.outbox import Outbox
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.tasks.cause import fetch_failed
-from holdfast.core.tasks.missing import not_started
+from holdfast.core.tasks.cause import with_launch_error
+from holdfast.core.tasks.missing_programs import describe_executor_exit
 from holdfast.service.instance_names import executor_id
 
 
@@ -57,7 +57,7 @@ def record_launch_error(ledger: Ledger, outbox: Outbox, event: FetchErrorRead) -
     if pod is None or not event.text:
         return
     for task in pod.tasks:
-        failure = task.failed
+        failure = task.last_failure
         if failure is None or _without_launch_id(task.id) != _without_launch_id(event.task_id):
             continue
         if event.ended_at is None:
@@ -66,9 +66,9 @@ def record_launch_error(ledger: Ledger, outbox: Outbox, event: FetchErrorRead) -
         else:
             explains_failure = failure.at == event.ended_at
             host = pod.reservation.hostname if pod.reservation else ""
-            text = not_started(host, event.text)
+            text = describe_executor_exit(host, event.text)
         if explains_failure and failure.text != text:
-            explained_task = replace(task, failed=fetch_failed(failure, text))
+            explained_task = replace(task, last_failure=with_launch_error(failure, text))
             ledger.put_pod(ledger.pods[event.pod].with_task(explained_task))
             outbox.log(f"{event.pod}: {text}")
 

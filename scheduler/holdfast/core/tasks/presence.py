@@ -13,7 +13,13 @@ or Marathon has made for a service of that name.
 from collections.abc import Collection
 from dataclasses import dataclass
 
-from holdfast.core.placement.owner import FRAMEWORK_ID, POD, RESOURCE_ID, SERVICE, UNLABELLED
+from holdfast.core.placement.owner import (
+    FRAMEWORK_ID_LABEL,
+    POD_LABEL,
+    RESOURCE_ID,
+    SERVICE_LABEL,
+    UNLABELLED,
+)
 from holdfast.mesos.messages import FrameworkSeen, Held, Presence, Resource
 from holdfast.service.model.services import own_role
 
@@ -25,7 +31,7 @@ MAX_LISTED_INSTANCES = 10
 
 
 @dataclass(frozen=True, slots=True)
-class Claim:
+class ServiceTrace:
     """All that Mesos has of the service under one framework id."""
 
     framework_id: str
@@ -38,9 +44,9 @@ class Claim:
     """The other scheduler that has made the volumes, such as "Marathon"; "" for Holdfast."""
 
 
-def claims(
+def find_own_traces(
     presence: Presence, framework_name: str, service: str | None, has_records: bool
-) -> tuple[Claim, ...]:
+) -> tuple[ServiceTrace, ...]:
     """Return the traces of the frameworks with this name, and of the reservations of `service`.
 
     `service` is None for a framework that runs many services.
@@ -54,8 +60,8 @@ def claims(
     reserved_by_framework: dict[str, list[Held]] = {}
     for reserved in presence.held:
         labels = reserved.resource.labels
-        framework_id = labels.get(FRAMEWORK_ID, UNLABELLED)
-        has_service_label = service is not None and labels.get(SERVICE) == service
+        framework_id = labels.get(FRAMEWORK_ID_LABEL, UNLABELLED)
+        has_service_label = service is not None and labels.get(SERVICE_LABEL) == service
         if framework_id in namesake_ids or has_service_label:
             reserved_by_framework.setdefault(framework_id, []).append(reserved)
 
@@ -67,16 +73,22 @@ def claims(
             continue
         reservations = reserved_by_framework.pop(framework.id, [])
         text = _with_reservations(_describe_framework(framework), reservations, service)
-        traces.append(Claim(framework.id, text, abandoned=is_empty and not framework.connected))
+        traces.append(
+            ServiceTrace(framework.id, text, abandoned=is_empty and not framework.connected)
+        )
 
     # The remaining reservations belong to no active framework with this name.
     no_framework = "Mesos does not show it: it has ended, or is hidden"
     for framework_id, reservations in reserved_by_framework.items():
-        traces.append(Claim(framework_id, _with_reservations(no_framework, reservations, service)))
+        traces.append(
+            ServiceTrace(framework_id, _with_reservations(no_framework, reservations, service))
+        )
     return tuple(traces)
 
 
-def foreign_claims(presence: Presence, service: str, principal: str) -> tuple[Claim, ...]:
+def find_foreign_traces(
+    presence: Presence, service: str, principal: str
+) -> tuple[ServiceTrace, ...]:
     """Return the traces of the volumes that dcos-commons or Marathon has made for the service."""
     other_framework_ids = {
         framework.id
@@ -88,13 +100,13 @@ def foreign_claims(presence: Presence, service: str, principal: str) -> tuple[Cl
         labels = reserved.resource.labels
         scheduler = _foreign_scheduler(reserved.resource, service, principal, other_framework_ids)
         if scheduler is not None:
-            framework_id = labels.get(MARATHON_ID) or labels.get(FRAMEWORK_ID, UNLABELLED)
+            framework_id = labels.get(MARATHON_ID) or labels.get(FRAMEWORK_ID_LABEL, UNLABELLED)
             volumes_by_owner.setdefault((framework_id, scheduler), []).append(reserved)
 
     traces = []
     for (framework_id, scheduler), volumes in volumes_by_owner.items():
         text = _with_reservations(f"it is {scheduler}", volumes, service)
-        traces.append(Claim(framework_id, text, made_by=scheduler))
+        traces.append(ServiceTrace(framework_id, text, made_by=scheduler))
     return tuple(traces)
 
 
@@ -107,7 +119,7 @@ def _foreign_scheduler(
     """
     labels = resource.labels
     service_path = service.strip("/")
-    if resource.persistence_id is None or SERVICE in labels:  # no volume, or Holdfast's own
+    if resource.persistence_id is None or SERVICE_LABEL in labels:  # no volume, or Holdfast's own
         return None
 
     if MARATHON_ID in labels:  # Marathon begins a persistence id with the id of the app
@@ -120,7 +132,7 @@ def _foreign_scheduler(
         names_service = labels["namespace"].strip("/") == service_path
     else:
         principals = (principal, f"{service_path}-principal", f"/{service_path}-principal")
-        is_of_other_framework = labels.get(FRAMEWORK_ID) in other_framework_ids
+        is_of_other_framework = labels.get(FRAMEWORK_ID_LABEL) in other_framework_ids
         names_service = resource.principal in principals and not is_of_other_framework
     has_service_role = (resource.role or "").rpartition("/")[2] == own_role(service)
     if RESOURCE_ID in labels and (names_service or has_service_role):
@@ -147,8 +159,8 @@ def _with_reservations(text: str, reservations: Collection[Held], service: str |
     volume_counts: dict[str, int] = {}
     for reserved in reservations:
         labels = reserved.resource.labels
-        of_service = "" if service else f" of {labels.get(SERVICE, '?')}"
-        place = f"{labels.get(POD, 'instances')}{of_service} on {reserved.hostname}"
+        of_service = "" if service else f" of {labels.get(SERVICE_LABEL, '?')}"
+        place = f"{labels.get(POD_LABEL, 'instances')}{of_service} on {reserved.hostname}"
         volume_counts.setdefault(place, 0)
         if reserved.resource.persistence_id is not None:
             volume_counts[place] += 1

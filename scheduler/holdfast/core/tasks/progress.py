@@ -13,7 +13,7 @@ from holdfast.core.tasks.transfers import live_transfer_ids
 from holdfast_executor.contract.progress import Progress
 
 
-class Report(NamedTuple):
+class ProgressReport(NamedTuple):
     """One message about the progress of a task."""
 
     progress: Progress
@@ -22,29 +22,31 @@ class Report(NamedTuple):
     """When the message arrived, in seconds since the epoch."""
 
 
-class Reports:
+class ProgressReports:
     """The latest progress of the live tasks of one service."""
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
         """The records of the service."""
-        self.latest: Mapping[str, Report] = {}
+        self.latest: Mapping[str, ProgressReport] = {}
         """The reports by task id. The mapping is replaced and never modified, because snapshots
         for the API share it."""
 
-    def note(self, task_id: str, progress: Progress, now: float) -> None:
+    def on_progress(self, task_id: str, progress: Progress, now: float) -> None:
         """Keep the progress if the task is live, and then drop the reports of ended tasks."""
         if not self._is_live(task_id):
             return
         reports = {
             other_id: report for other_id, report in self.latest.items() if self._is_live(other_id)
         }
-        reports[task_id] = Report(progress, now)
+        reports[task_id] = ProgressReport(progress, now)
         self.latest = reports
 
     def _is_live(self, task_id: str) -> bool:
         ledger = self._ledger
-        if task_id in ledger.index.transfers:  # the task copies volumes to another agent
+        if (
+            task_id in ledger.index.move_by_transfer_task
+        ):  # the task copies volumes to another agent
             return task_id in live_transfer_ids(ledger)
-        pod = ledger.pods.get(ledger.index.owners.get(task_id, ""))
+        pod = ledger.pods.get(ledger.index.task_owners.get(task_id, ""))
         return pod is not None and any(task.id == task_id and task.live for task in pod.tasks)

@@ -27,13 +27,13 @@ pass without the instances that are started or restored after this one.
 
 from math import inf
 
-from holdfast.core.evidence.checks import Health
-from holdfast.core.instances.requirement import Reason
-from holdfast.core.records.fetched import fetched_by_agent
+from holdfast.core.evidence.checks import HealthCheckState
+from holdfast.core.instances.requirement import WaitReason
+from holdfast.core.records.fetched_files import fetched_by_agent
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import Task
-from holdfast.core.tasks.cause import how_failed
+from holdfast.core.tasks.cause import describe_failures
 from holdfast.core.tasks.status import STEADY_SECONDS
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.model import HealthCheckSpec
@@ -72,7 +72,7 @@ class Readiness:
         self._last_step_at = 0.0
         """The time of the core's previous step."""
 
-    def subscribed(self, now: float) -> None:
+    def on_subscribed(self, now: float) -> None:
         """Start the listening time again, because updates may have been missed until now."""
         self._listening_since = now
 
@@ -82,17 +82,17 @@ class Readiness:
             self._listening_since = now
         self._last_step_at = now
 
-    def was_behind(self, since: float, until: float) -> None:
+    def on_backlog(self, since: float, until: float) -> None:
         """Start the listening time again if events waited unread for long in this period."""
         if until - since > PAUSE_SECONDS:
             self._listening_since = max(self._listening_since, until)
 
-    def due(self, pod: Pod, task: Task) -> float:
+    def wait_ends_at(self, pod: Pod, task: Task) -> float:
         """Return when the task's wait ends if the task stays ready."""
         min_ready_secs = self._ledger.min_ready_secs(pod.type)
         longest_wait = max(min_ready_secs, STEADY_SECONDS)
-        wait_seconds = min(min_ready_secs * (1.0 + task.failures), longest_wait)
-        ready_long_enough_at = (task.proving or 0.0) + wait_seconds
+        wait_seconds = min(min_ready_secs * (1.0 + task.failure_count), longest_wait)
+        ready_long_enough_at = (task.min_ready_since or 0.0) + wait_seconds
         listened_long_enough_at = self._listening_since + min(wait_seconds, LISTENING_SECONDS)
         return max(ready_long_enough_at, listened_long_enough_at)
 
@@ -103,9 +103,9 @@ class Readiness:
         """
         if not status.healthy and health_check_of(self._ledger, pod, task) is not None:
             return inf
-        return self.due(pod, task)
+        return self.wait_ends_at(pod, task)
 
-    def reason(self, pod: Pod | None) -> Reason | None:
+    def wait_reason(self, pod: Pod | None) -> WaitReason | None:
         """Return why the first live task of the instance that is not available yet has to wait.
 
         Return None if there is no such task. Paused tasks and tasks that are being stopped do not
@@ -114,34 +114,36 @@ class Readiness:
         if pod is None:
             return None
         for task in pod.tasks:
-            if task.running and task.proving is not None:
+            if task.running and task.min_ready_since is not None:
                 return self._reason_of_ready_task(pod, task)
-            if task.live and not (task.ready or task.paused or task.stopping):
+            if task.live and not (task.ready or task.paused or task.stop_cause):
                 return _reason_of_starting_task(pod, task)
         return None
 
-    def _reason_of_ready_task(self, pod: Pod, task: Task) -> Reason:
+    def _reason_of_ready_task(self, pod: Pod, task: Task) -> WaitReason:
         has_health_check = health_check_of(self._ledger, pod, task) is not None
         health = self._ledger.observed.evidence.health.get(task.id)
-        if has_health_check and health is not Health.PASSES:
-            return Reason(f"{_subject(task)} waits for its health check to pass", since=task.since)
+        if has_health_check and health is not HealthCheckState.PASSES:
+            return WaitReason(
+                f"{_subject(task)} waits for its health check to pass", since=task.since
+            )
         text = f"{_subject(task)} must stay ready for a while (min-ready-secs)"
-        return Reason(text, self.due(pod, task))
+        return WaitReason(text, self.wait_ends_at(pod, task))
 
 
-def _reason_of_starting_task(pod: Pod, task: Task) -> Reason:
+def _reason_of_starting_task(pod: Pod, task: Task) -> WaitReason:
     subject = _subject(task)
     if task.state is not TaskState.RUNNING:
         text = f"{subject} is being started: {task.message.text or _describe_agent_work(pod)}"
-        return Reason(text, since=task.launched)
+        return WaitReason(text, since=task.launched_at)
     detail = f": {task.message}" if task.message.text else ""
     text = f"{subject} runs but is not ready: its readiness check has not succeeded yet{detail}"
-    return Reason(text, since=task.since)
+    return WaitReason(text, since=task.since)
 
 
 def _subject(task: Task) -> str:
     """Return the beginning of a sentence about the task, with its recent failures if it has any."""
-    return f"{how_failed(task)}; it" if task.failures else task.name
+    return f"{describe_failures(task)}; it" if task.failure_count else task.name
 
 
 def _describe_agent_work(pod: Pod) -> str:

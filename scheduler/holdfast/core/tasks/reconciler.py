@@ -32,7 +32,7 @@ PERIOD = 900.0
 SILENT_SECONDS = 10.0
 """After this time, with several repetitions, an answer is not about to come by itself."""
 
-MOST_QUESTIONS = 1_000
+MAX_TASKS_PER_CALL = 1_000
 """The maximum number of tasks in one call. A step of the core sends at most one such call."""
 
 
@@ -85,14 +85,14 @@ class Reconciler:
 
     # -- rounds -----------------------------------------------------------------------------------
 
-    def round_due(self, now: float) -> bool:
+    def is_round_due(self, now: float) -> bool:
         return now >= self._next_round_at
 
-    def repeat_round(self, now: float) -> None:
+    def repeat_round_soon(self, now: float) -> None:
         """Make the next round due within FIRST_DELAY."""
         self._next_round_at = min(self._next_round_at, now + FIRST_DELAY)
 
-    def prepare(self) -> None:
+    def prepare_round(self) -> None:
         """Announce a round whose tasks the caller still has to list, which may take several steps.
 
         Until `start`, every task counts as unanswered, and no question is sent.
@@ -136,7 +136,7 @@ class Reconciler:
             self._next_repetition_at = listening_now
         self._unanswered[task_id] = None
 
-    def due(self, now: float) -> tuple[str, ...]:
+    def take_due_tasks(self, now: float) -> tuple[str, ...]:
         """Return the sorted task ids for one call, and count them as asked; () if none is due."""
         if self._added_while_preparing is not None:
             return ()
@@ -149,7 +149,7 @@ class Reconciler:
                 return ()
             self._begin_repetition(listening_now)
 
-        batch_size = min(MOST_QUESTIONS, len(self._unsent))
+        batch_size = min(MAX_TASKS_PER_CALL, len(self._unsent))
         batch = (self._unsent.popleft() for _ in range(batch_size))
         task_ids = tuple(sorted(task_id for task_id in batch if task_id in self._unanswered))
         for task_id in task_ids:
@@ -171,13 +171,13 @@ class Reconciler:
 
     # -- events -----------------------------------------------------------------------------------
 
-    def answered(self, task_id: str) -> None:
+    def on_answer(self, task_id: str) -> None:
         """Stop asking for the task. Any status update counts as an answer."""
         self._unanswered.pop(task_id, None)
         self._first_asked_at.pop(task_id, None)
         self._inherited_asked_at.pop(task_id, None)
 
-    def unsent(self) -> None:
+    def on_call_failed(self) -> None:
         """Count the silence from the next question, because the last call may not have arrived.
 
         Tasks that were already silent before that call stay silent.
@@ -185,7 +185,7 @@ class Reconciler:
         last_call_at = self._last_repetition_at + self._backlog_seconds  # in normal time
         self._first_asked_at = self._silent_questions(last_call_at)
 
-    def subscribed(self) -> None:
+    def on_subscribed(self) -> None:
         """Forget the times of earlier questions, because this may be another master.
 
         The inherited times survive only the first subscription of a successor, which continues the
@@ -195,14 +195,14 @@ class Reconciler:
             self._inherited_asked_at = {}
         self._first_asked_at = {}
 
-    def was_behind(self, since: float, until: float) -> None:
+    def on_backlog(self, since: float, until: float) -> None:
         """Exclude a backlog from the listening time. Overlapping periods count only once."""
         self._backlog_seconds += max(0.0, until - max(since, self._backlog_counted_until))
         self._backlog_counted_until = max(until, self._backlog_counted_until)
 
     # -- the state of tasks -----------------------------------------------------------------------
 
-    def awaits(self, task_id: str) -> bool:
+    def awaits_answer(self, task_id: str) -> bool:
         """Return whether the task lacks an answer. That includes a silent task."""
         return task_id in self._unanswered or self._added_while_preparing is not None
 
@@ -221,7 +221,7 @@ class Reconciler:
         listening_now = now - self._backlog_seconds
         return listening_now - self._first_asked_at.get(task_id, listening_now) >= SILENT_SECONDS
 
-    def silent(self, now: float) -> Iterator[str]:
+    def silent_tasks(self, now: float) -> Iterator[str]:
         """Yield the ids of the silent tasks."""
         for task_id, asked_at in self._first_asked_at.items():
             if now - self._backlog_seconds - asked_at < SILENT_SECONDS:
@@ -230,4 +230,4 @@ class Reconciler:
 
     def _silent_questions(self, now: float) -> dict[str, float]:
         """Return the entries of `_first_asked_at` for the tasks that are silent at this time."""
-        return {task_id: self._first_asked_at[task_id] for task_id in self.silent(now)}
+        return {task_id: self._first_asked_at[task_id] for task_id in self.silent_tasks(now)}

@@ -18,27 +18,32 @@ from typing import NamedTuple
 from holdfast.core import events as ev
 from holdfast.core.effects import Log
 from holdfast.core.evidence.checks import (
-    Failing,
+    FailingCheck,
     failing_after_report,
     failing_after_status,
     health_after_status,
     summarize_report,
-    warned_by,
+    warnings_after_report,
 )
-from holdfast.core.evidence.volumes import measured_after
+from holdfast.core.evidence.volumes import measurement_after_report
 from holdfast.core.instances.volumes import find_in_use
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.reservations import Volume
 from holdfast.core.records.task_records import Task
-from holdfast.core.stamps.reports import note_report_stamp
-from holdfast.core.tasks.cause import CHECKED, HEALTH_CHECKED, LONGEST, message_for_record
+from holdfast.core.stamps.reports import on_reported_stamp
+from holdfast.core.tasks.cause import (
+    HEALTH_CHECK_UPDATED,
+    MAX_MESSAGE_LENGTH,
+    READINESS_CHECK_UPDATED,
+    message_for_record,
+)
 from holdfast.core.tasks.encryption import (
     record_encryption_from_report,
     record_encryption_from_status,
 )
 from holdfast.core.tasks.readiness import health_check_of
-from holdfast.core.tasks.volume_faults import note_state
+from holdfast.core.tasks.volume_faults import record_reported_fault
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast_executor.contract.replicated import mounted_epochs
 from holdfast_executor.contract.report import HEALTH, READINESS, CheckState
@@ -46,7 +51,7 @@ from holdfast_executor.contract.stamp import decode_stamp
 from holdfast_executor.contract.volume_use import VolumeState
 
 
-def note_volumes(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> None:
+def update_volume_evidence(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> None:
     """Process the measurements in a report. Volumes that no pod instance uses are ignored."""
     observed = ledger.observed
     measurements = observed.evidence.volumes
@@ -60,18 +65,20 @@ def note_volumes(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> None
 
         if isinstance(volume, Volume):
             # A volume on the agent's own disk: only the instance's executor can report on it.
-            ledger.changes.reported(instance)
+            ledger.changes.on_report_changed(instance)
             if state is not None:
-                volume = note_state(ledger, instance, volume, state, now)
+                volume = record_reported_fault(ledger, instance, volume, state, now)
         elif _is_from_former_executor(ledger.pods.get(instance), volume_id, state):
             continue
         if state is not None:
             record_encryption_from_report(ledger, instance, volume, state, now)
 
-        measurement = measured_after(measurements.get(volume_id), volume.size_mb, use, state, now)
+        measurement = measurement_after_report(
+            measurements.get(volume_id), volume.size_mb, use, state, now
+        )
         measurements = measurements.set(volume_id, measurement)
         if use is not None and volume.vanished is None:
-            observed.used = observed.used.set(volume_id, use)
+            observed.volume_use = observed.volume_use.set(volume_id, use)
     observed.evidence = replace(observed.evidence, volumes=measurements)
 
 
@@ -87,7 +94,9 @@ def _is_from_former_executor(pod: Pod | None, volume_id: str, state: VolumeState
     return 0 < state.epoch < current_epoch
 
 
-def note_stamps(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> Iterator[Log]:
+def process_reported_stamps(
+    ledger: Ledger, report: ev.VolumesMeasured, now: float
+) -> Iterator[Log]:
     """Process the stamps in a report, and yield the lines to log.
 
     A *stamp* is an id and a counter on a local volume, which shows a wrong or an older directory.
@@ -99,10 +108,10 @@ def note_stamps(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> Itera
             continue
         instance, volume = instance_and_volume
         if isinstance(volume, Volume):
-            yield from note_report_stamp(ledger, instance, volume, stamp, now)
+            yield from on_reported_stamp(ledger, instance, volume, stamp, now)
 
 
-def note_checks(
+def update_check_evidence(
     ledger: Ledger, states_by_task: Mapping[str, Mapping[str, CheckState]], now: float
 ) -> None:
     """Process the checks in a report, given by task id and then by kind of check.
@@ -117,21 +126,24 @@ def note_checks(
         pod, task = pod_and_task
         if task.dead or not states:
             continue
-        ledger.changes.reported(pod.name)
+        ledger.changes.on_report_changed(pod.name)
 
         shortened_states = {
-            kind: state._replace(output=state.output[:LONGEST]) for kind, state in states.items()
+            kind: state._replace(output=state.output[:MAX_MESSAGE_LENGTH])
+            for kind, state in states.items()
         }
-        failing = failing_after_report(evidence.failing.get(task_id, {}), shortened_states, now)
+        failing = failing_after_report(
+            evidence.failing_checks.get(task_id, {}), shortened_states, now
+        )
         evidence = evidence.with_failing(task_id, failing)
-        warnings = warned_by(evidence.warned.get(task_id), states, now)
+        warnings = warnings_after_report(evidence.check_warnings.get(task_id), states, now)
         evidence = evidence.with_warnings(task_id, warnings)
         summary = summarize_report(states, now)
-        evidence = replace(evidence, checked=evidence.checked.set(task_id, summary))
+        evidence = replace(evidence, check_reports=evidence.check_reports.set(task_id, summary))
     ledger.observed.evidence = evidence
 
 
-def note_status(ledger: Ledger, status: TaskStatus, now: float) -> None:
+def update_evidence_from_status(ledger: Ledger, status: TaskStatus, now: float) -> None:
     """Process the checks and the encryption labels of a status update that the tracker has applied.
 
     Only status updates say that a health check has passed. Which checks fail is taken from status
@@ -147,7 +159,7 @@ def note_status(ledger: Ledger, status: TaskStatus, now: float) -> None:
     pod, task = pod_and_task
     if status.signs.encrypted or status.signs.encryption_volume:
         record_encryption_from_status(ledger, pod, status.signs, now)
-    ledger.changes.reported(pod.name)
+    ledger.changes.on_report_changed(pod.name)
     if task.dead:
         ledger.observed.evidence = evidence.without_task(task_id)
         return
@@ -155,16 +167,16 @@ def note_status(ledger: Ledger, status: TaskStatus, now: float) -> None:
         return
 
     repeats_old_state = status.source == "SOURCE_MASTER"  # the answer to a reconciliation
-    if task.ready and task_id not in evidence.ready:
+    if task.ready and task_id not in evidence.ready_since:
         ready_since = task.since if repeats_old_state else now
-        evidence = replace(evidence, ready=evidence.ready.set(task_id, ready_since))
+        evidence = replace(evidence, ready_since=evidence.ready_since.set(task_id, ready_since))
     if health_check_of(ledger, pod, task) is not None:
         health = health_after_status(evidence.health.get(task_id), status.healthy)
         evidence = replace(evidence, health=evidence.health.set(task_id, health))
 
-    has_report = task_id in evidence.checked
+    has_report = task_id in evidence.check_reports
     if not has_report:
-        failing: dict[str, Failing] = dict(evidence.failing.get(task_id, {}))
+        failing: dict[str, FailingCheck] = dict(evidence.failing_checks.get(task_id, {}))
         for kind, passed, update_reason in _check_results(status, task):
             # The update's message is the check's output only if this check has caused the update.
             has_output = not passed and status.reason == update_reason
@@ -192,9 +204,11 @@ def _check_results(status: TaskStatus, task: Task) -> list[_StatusCheckResult]:
     """Return the results in the update. A readiness check counts only once the task is ready."""
     results = []
     if status.healthy is not None:
-        results.append(_StatusCheckResult(HEALTH, status.healthy, HEALTH_CHECKED))
+        results.append(_StatusCheckResult(HEALTH, status.healthy, HEALTH_CHECK_UPDATED))
     if status.has_check and task.ready:
-        results.append(_StatusCheckResult(READINESS, status.check_exit_code == 0, CHECKED))
+        results.append(
+            _StatusCheckResult(READINESS, status.check_exit_code == 0, READINESS_CHECK_UPDATED)
+        )
     return results
 
 

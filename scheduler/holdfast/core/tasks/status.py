@@ -25,14 +25,19 @@ from dataclasses import dataclass, replace
 from holdfast.core.effects import AcknowledgeOperation
 from holdfast.core.records.causes import DRAINED, Cause
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.step_status import at_goal
-from holdfast.core.records.task_records import NEVER_STARTED, UNCERTAIN, Mount, Task
+from holdfast.core.records.step_status import is_at_goal
+from holdfast.core.records.task_records import (
+    NEVER_STARTED_STATES,
+    UNCERTAIN_STATES,
+    MountState,
+    Task,
+)
 from holdfast.core.tasks.cause import (
-    CHECKED,
-    HEALTH_CHECKED,
+    HEALTH_CHECK_UPDATED,
+    READINESS_CHECK_UPDATED,
     ended_with_agent,
     failure_after_status,
-    kind_of,
+    failure_kind_of,
     message_for_record,
     with_backup_exit_code,
 )
@@ -126,35 +131,35 @@ def pod_after_status(
     message = _message_of(status, pod, pod_spec, old_task)
 
     is_backup_task = task_spec is not None and bool(task_spec.backup)
-    if is_backup_task and lacks_words(old_task) and status.state is old_task.state:
+    if is_backup_task and lacks_exit_message(old_task) and status.state is old_task.state:
         return pod.with_task(_with_late_exit_message(old_task, status, message))
 
-    task = task_after(old_task, status, message, now)
+    task = task_after_status(old_task, status, message, now)
     if old_task.dead and _marks_agent_gone(pod, status):
         task = replace(old_task, state=status.state, message=message, since=now)
     if status.container_ip and not task.dead and not pod_spec.uses_host_ports:
         task = replace(task, ip=status.container_ip)
     if old_task.paused and task.ready:
         task = replace(task, ready=False)  # the task only sleeps, whatever its checks say
-    if task.proving is not None and task.running and status.state is TaskState.RUNNING:
-        if not old_task.ready or status.reason == HEALTH_CHECKED:
-            task = replace(task, proving=now)  # the wait for `min-ready-secs` starts again
+    if task.min_ready_since is not None and task.running and status.state is TaskState.RUNNING:
+        if not old_task.ready or status.reason == HEALTH_CHECK_UPDATED:
+            task = replace(task, min_ready_since=now)  # the wait for `min-ready-secs` starts again
         if available_at(pod, task) <= now:
-            task = replace(task, proving=None)
+            task = replace(task, min_ready_since=None)
     if task is old_task or task == old_task:
         return pod
 
     if task_spec is not None:
-        if at_goal(task_spec, task) and not task.paused:
-            task = replace(task, reached=task.config_id)
+        if is_at_goal(task_spec, task) and not task.paused:
+            task = replace(task, goal_reached_under=task.config_id)
         task = _with_failure(task, old_task, task_spec, status, message.text, backoff, now)
     pod = _with_confirmed_reservation(pod.with_task(task), task, status)
     if task.dead and not old_task.dead and pod_spec.external_volumes:
-        pod = pod.with_task(replace(task, mount=_mount_after_end(pod, task, status)))
+        pod = pod.with_task(replace(task, mount_state=_mount_after_end(pod, task, status)))
     # `hook` is a shell command that must run before the tasks. A task that has begun has run it.
     has_begun = task.state in (TaskState.RUNNING, TaskState.FINISHED) and not task.paused
-    if has_begun and pod.hook is not None:
-        pod = replace(pod, hook=None)
+    if has_begun and pod.pending_hook is not None:
+        pod = replace(pod, pending_hook=None)
     return pod
 
 
@@ -197,7 +202,7 @@ def _with_confirmed_reservation(pod: Pod, task: Task, status: TaskStatus) -> Pod
     if reservation is None:
         return pod
     if proves_volumes_exist(status):
-        reservation = reservation.proven()
+        reservation = reservation.after_launch()
     if reservation.relabelling and task.state is TaskState.RUNNING:
         # An agent drops a launch on labels that it has not stored (slave.cpp, __run). So a running
         # task ends the doubt about a change of the reservation's labels.
@@ -212,24 +217,28 @@ def proves_volumes_exist(status: TaskStatus) -> bool:
     return status.state is TaskState.KILLED and status.source == "SOURCE_AGENT"
 
 
-def _mount_after_end(pod: Pod, task: Task, status: TaskStatus) -> Mount | None:
+def _mount_after_end(pod: Pod, task: Task, status: TaskStatus) -> MountState | None:
     """Return whether the container of a task that has just ended may still hold external volumes.
 
     HELD means that it may, and FAILED that the agent could not destroy it. None means that no mount
     is left to wait for.
     """
-    if status.destroy_failed or task.mount is Mount.FAILED:
-        return Mount.FAILED
+    if status.destroy_failed or task.mount_state is MountState.FAILED:
+        return MountState.FAILED
     has_reached_agent = pod.reservation is not None and pod.reservation.confirmed
-    if not has_reached_agent or task.state in NEVER_STARTED or task.mount is Mount.RELEASED:
+    if (
+        not has_reached_agent
+        or task.state in NEVER_STARTED_STATES
+        or task.mount_state is MountState.RELEASED
+    ):
         return None
-    return Mount.HELD
+    return MountState.HELD
 
 
 # -- the state of the task ------------------------------------------------------------------------
 
 
-def task_after(task: Task, status: TaskStatus, message: Cause, now: float) -> Task:
+def task_after_status(task: Task, status: TaskStatus, message: Cause, now: float) -> Task:
     """Return the task with the state, the readiness and the `message` of a status update.
 
     Return the same object if the update is outdated, or changes nothing that is worth a write.
@@ -243,8 +252,8 @@ def task_after(task: Task, status: TaskStatus, message: Cause, now: float) -> Ta
     if status.state is TaskState.RUNNING:
         passes_check = not status.has_check or status.check_exit_code == 0
         # A task that is available stays ready in its record, even if its check fails later.
-        ready = passes_check or (task.ready and task.proving is None)
-    elif status.state in UNCERTAIN:  # the task may still run, on an unreachable agent
+        ready = passes_check or (task.ready and task.min_ready_since is None)
+    elif status.state in UNCERTAIN_STATES:  # the task may still run, on an unreachable agent
         ready = task.ready
     else:
         ready = False
@@ -253,7 +262,9 @@ def task_after(task: Task, status: TaskStatus, message: Cause, now: float) -> Ta
         return task
 
     # Masters have several states for an unreachable task. They count as one state.
-    keeps_state = status.state is task.state or (task.uncertain and status.state in UNCERTAIN)
+    keeps_state = status.state is task.state or (
+        task.uncertain and status.state in UNCERTAIN_STATES
+    )
     return replace(
         task,
         state=status.state,
@@ -293,10 +304,10 @@ def _has_useful_message(task: Task, status: TaskStatus, message: Cause) -> bool:
     """
     if message == task.message:
         return False
-    starts_or_stops = task.stopping is not None or status.state is TaskState.STARTING
+    starts_or_stops = task.stop_cause is not None or status.state is TaskState.STARTING
     if starts_or_stops and status.source == FROM_EXECUTOR and message.text:
         return True
-    return not task.ready and status.reason == CHECKED
+    return not task.ready and status.reason == READINESS_CHECK_UPDATED
 
 
 def _as_json(status: TaskStatus) -> str:
@@ -308,13 +319,13 @@ def ended_by_agent(task: Task) -> bool:
     return task.dead and json.loads(task.last_status or "{}").get("source") == "SOURCE_AGENT"
 
 
-def lacks_words(task: Task) -> bool:
+def lacks_exit_message(task: Task) -> bool:
     """Return whether the task has ended by itself, and only a reconciliation has reported that.
 
     Such an answer has neither the exit code nor the last line of output. The agent will repeat the
     original update, which has both.
     """
-    if task.state not in (TaskState.FINISHED, TaskState.FAILED) or task.stopping is not None:
+    if task.state not in (TaskState.FINISHED, TaskState.FAILED) or task.stop_cause is not None:
         return False
     reason: str | None = json.loads(task.last_status or "{}").get("reason")
     return reason == "REASON_RECONCILIATION"
@@ -324,11 +335,11 @@ def _with_late_exit_message(task: Task, status: TaskStatus, message: Cause) -> T
     """Return the ended task of a backup with the exit code and the output from the late update."""
     if status.uuid is None:  # just another answer to a reconciliation
         return task
-    failure = task.failed
+    failure = task.last_failure
     if failure is not None and failure.at == task.since:  # the recorded failure is this end
-        failure = replace(failure, kind=kind_of(status), text=message.text)
+        failure = replace(failure, kind=failure_kind_of(status), text=message.text)
         failure = with_backup_exit_code(failure, status)
-    return replace(task, message=message, failed=failure, last_status=_as_json(status))
+    return replace(task, message=message, last_failure=failure, last_status=_as_json(status))
 
 
 # -- failures of the task -------------------------------------------------------------------------
@@ -354,13 +365,15 @@ def _with_failure(
         failure = failure_after_status(old_task, status, message, now)
         if spec.backup:
             failure = with_backup_exit_code(failure, status)
-        ran_steadily = now - task.launched > STEADY_SECONDS
-        failures = 1 if ran_steadily else task.failures + 1
+        ran_steadily = now - task.launched_at > STEADY_SECONDS
+        failures = 1 if ran_steadily else task.failure_count + 1
         not_before = now + backoff.after(failures)
-        return replace(task, failed=failure, failures=failures, not_before=not_before)
+        return replace(
+            task, last_failure=failure, failure_count=failures, backoff_ends_at=not_before
+        )
     if _is_newly_lost(old_task, task, status):
         failure = failure_after_status(old_task, _with_corrected_state(status), message, now)
-        return replace(task, failed=failure)
+        return replace(task, last_failure=failure)
     return task
 
 
@@ -372,7 +385,7 @@ def _is_drained(status: TaskStatus) -> bool:
 
 def _is_own_failure(spec: TaskSpec, task: Task, status: TaskStatus) -> bool:
     """Return whether the end counts against the task. A planned stop or a lost agent does not."""
-    if task.stopping or ended_with_agent(status):
+    if task.stop_cause or ended_with_agent(status):
         return False
     if task.state in (TaskState.FAILED, TaskState.ERROR, TaskState.KILLED):
         return True
@@ -392,7 +405,7 @@ def _is_launch_refused(old_task: Task, status: TaskStatus) -> bool:
 
 def _is_newly_lost(old_task: Task, task: Task, status: TaskStatus) -> bool:
     """Return whether a live task that was not being stopped has become unreachable or gone."""
-    if not old_task.live or old_task.stopping is not None:
+    if not old_task.live or old_task.stop_cause is not None:
         return False
     is_gone = task.state in (TaskState.GONE, TaskState.GONE_BY_OPERATOR)
     return task.uncertain or is_gone or ended_with_agent(status)
@@ -401,7 +414,7 @@ def _is_newly_lost(old_task: Task, task: Task, status: TaskStatus) -> bool:
 # -- offer operations -----------------------------------------------------------------------------
 
 
-def operation_acknowledged(status: OperationStatus) -> Iterator[AcknowledgeOperation]:
+def acknowledge_operation(status: OperationStatus) -> Iterator[AcknowledgeOperation]:
     """Yield the acknowledgement for the status update of an offer operation, if it needs one."""
     if status.uuid:
         yield AcknowledgeOperation(

@@ -14,7 +14,7 @@ import heapq
 from collections.abc import Iterator
 from math import inf
 
-from holdfast.core.pacing import SLICE, take
+from holdfast.core.pacing import SLICE, take_first
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import Task
@@ -50,7 +50,7 @@ class TimedReconciliation:
 
     def due_tasks(self, now: float) -> Iterator[str]:
         """Set the timers for a slice of the changed instances, and yield the ids of due tasks."""
-        for instance in take(self._changed_instances, 8 * SLICE):
+        for instance in take_first(self._changed_instances, 8 * SLICE):
             pod = self._ledger.pods.get(instance)
             if pod is not None:
                 for task in pod.tasks:
@@ -77,8 +77,8 @@ class TimedReconciliation:
         """Return when the task must be reconciled; None if it needs no timer."""
         if task.state is TaskState.STAGING:
             return task.since + self._interval_seconds
-        if task.running and task.proving is not None:
-            return self._readiness.due(pod, task)
+        if task.running and task.min_ready_since is not None:
+            return self._readiness.wait_ends_at(pod, task)
         return None
 
     def _due_at_by_id(self, task_id: str) -> float | None:

@@ -26,14 +26,14 @@ from functools import partial
 from holdfast.core.effects import Acknowledge, Kill, Reconcile
 from holdfast.core.events import FetchErrorRead
 from holdfast.core.outbox import Outbox
-from holdfast.core.pacing import SLICE, take
-from holdfast.core.records.contents import doubt_copies, doubt_peers
+from holdfast.core.pacing import SLICE, take_first
+from holdfast.core.records.external_writers import after_live_status
+from holdfast.core.records.first_time_work import protect_outdated_instance
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import TRANSFER_PREFIX
 from holdfast.core.records.pods import Pod, Retired
-from holdfast.core.records.preparation import note_outdated
-from holdfast.core.records.unrecorded import NOWHERE, runs
-from holdfast.core.records.writers import seen_running
+from holdfast.core.records.retired_contents import forget_move_copies, forget_peer_copies
+from holdfast.core.records.unrecorded import MADE_UP_AGENT_ID, is_live_status
 from holdfast.core.stamps.mismatches import record_mismatches, without_resolved_mismatches
 from holdfast.core.stamps.reports import pod_with_reported_stamps, remember_status_stamps
 from holdfast.core.tasks.cause import ended_unnoticed
@@ -45,23 +45,23 @@ from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.tasks.reconciler import FIRST_DELAY, Reconciler
 from holdfast.core.tasks.status import CrashBackoff, pod_after_status
 from holdfast.core.tasks.timed_reconciliation import TimedReconciliation
+from holdfast.core.tasks.to_reconcile import tasks_of_instances, tasks_outside_instances
 from holdfast.core.tasks.transfers import (
     apply_transfer_status,
+    confirm_target_if_receiver,
+    end_doubt_if_not_switched,
     live_transfer_ids,
-    note_current,
-    note_missed_receiver,
     protect_target_if_switched,
 )
-from holdfast.core.tasks.unsettled import tasks_of_instances, tasks_outside_instances
 from holdfast.mesos.messages import TaskState, TaskStatus
 
-TOLERANCE_SECONDS = 60.0
+CLOCK_TOLERANCE_SECONDS = 60.0
 """By how much the clocks of two schedulers may differ before a stored time is corrected."""
 
 STAGING_SECONDS = 30.0
 """A task that stays in TASK_STAGING for this long is reconciled, and again after the same time."""
 
-MOST_LISTED = 1_000
+MAX_LISTED_PER_STEP = 1_000
 """One step lists the tasks of at most this many instances for a round of reconciliation."""
 
 
@@ -91,7 +91,7 @@ class TaskTracker:
         """The pauses before the relaunch of a failed task."""
         self._killer = TaskKiller()
         """Limits how often a task gets a KILL."""
-        self._pending = PendingKills(ledger, self._killer)
+        self._pending_kills = PendingKills(ledger, self._killer)
         """Finds the tasks that wait for a KILL."""
         self._timed_reconciliation = TimedReconciliation(ledger, readiness, STAGING_SECONDS)
         """Finds the tasks that must be reconciled because a timer has expired."""
@@ -102,20 +102,20 @@ class TaskTracker:
         self._is_subscribed = False
         """Whether calls can be sent to the master."""
 
-    def subscribed(self, now: float) -> None:
+    def on_subscribed(self, now: float) -> None:
         """Begin the reconciliation of all tasks."""
         self._is_subscribed = True
-        self._reconciler.subscribed()
+        self._reconciler.on_subscribed()
         self._begin_round(now)
-        self._ledger.observed.unrecorded.subscribed(now)
+        self._ledger.observed.unrecorded.on_subscribed(now)
 
-    def disconnected(self) -> None:
+    def on_disconnected(self) -> None:
         """Send no kills and no declines until the next subscription."""
         self._is_subscribed = False
 
     # -- status updates ---------------------------------------------------------------------------
 
-    def heard(self, status: TaskStatus, now: float) -> bool:
+    def on_status_update(self, status: TaskStatus, now: float) -> bool:
         """Apply and acknowledge a status update. Return False if the update must be ignored."""
         ledger = self._ledger
         task_id = status.task_id
@@ -126,14 +126,14 @@ class TaskTracker:
         if is_unknown_to_master and self._failed_calls.may_still_launch(task_id):
             return False
 
-        self._reconciler.answered(task_id)
+        self._reconciler.on_answer(task_id)
         if status.uuid and status.agent_id:
             self._outbox.send(Acknowledge(task_id, status.agent_id, status.uuid))
-        if ledger.observed.doubted:  # the record of some move may be outdated
-            note_current(ledger, status)
+        if ledger.observed.doubted_moves:  # the record of some move may be outdated
+            end_doubt_if_not_switched(ledger, status)
 
         owner = ledger.owner_of(task_id)
-        if task_id in ledger.index.transfers:
+        if task_id in ledger.index.move_by_transfer_task:
             self._on_transfer_status(status, now)
         elif owner is None:
             self._on_unrecorded_status(status, now)
@@ -148,9 +148,9 @@ class TaskTracker:
         ledger = self._ledger
         available_at = partial(self._readiness.available_at, status)
         pod = pod_after_status(old_pod, status, ledger.spec_of, now, self._backoff, available_at)
-        is_running = runs(status)
+        is_running = is_live_status(status)
         if is_running:
-            pod = seen_running(ledger, pod, status.task_id)  # it may write to external volumes
+            pod = after_live_status(ledger, pod, status.task_id)  # it may write to external volumes
         task = next(task for task in pod.tasks if task.id == status.task_id)
         # The record says that the task is dead, so a successor may be launched. Both must not run.
         if task.dead and is_running and self.kill(task.id, status.agent_id, now):
@@ -162,47 +162,47 @@ class TaskTracker:
         if ended_unnoticed(status):
             # The agent no longer knows the task, so the records may be outdated. It is then not
             # certain any more that retired volumes have only data that also exists elsewhere.
-            doubt_copies(ledger, old_pod.name)
-            doubt_peers(ledger, old_pod.type)
+            forget_move_copies(ledger, old_pod.name)
+            forget_peer_copies(ledger, old_pod.type)
         store_changed_instance(ledger, self._outbox, old_pod, pod, task, status, now)
 
     def _on_retired_status(self, retired: Retired, status: TaskStatus, now: float) -> None:
         ledger = self._ledger
-        old_pod = retired.former  # the record of the instance when it left the reservation
+        old_pod = retired.former_record  # the record of the instance when it left the reservation
         pod = pod_after_status(old_pod, status, ledger.spec_of, now, self._backoff)
-        if runs(status):
-            pod = seen_running(ledger, pod, status.task_id)
+        if is_live_status(status):
+            pod = after_live_status(ledger, pod, status.task_id)
         elif status.state is TaskState.KILLED:
             # The scheduler itself kills each task on a retired reservation. That is no failure.
             pod = _with_previous_failures(old_pod, pod, status.task_id)
         pod = self._with_newest_stamps(old_pod, pod, status)
         if pod != old_pod:
-            ledger.put_retired(replace(retired, former=pod))
-        if runs(status):
+            ledger.put_retired(replace(retired, former_record=pod))
+        if is_live_status(status):
             self.kill(status.task_id, status.agent_id, now)
 
     def _on_transfer_status(self, status: TaskStatus, now: float) -> None:
         self._outbox.send(*apply_transfer_status(self._ledger, status, now))
-        if runs(status) and status.task_id not in live_transfer_ids(self._ledger):
+        if is_live_status(status) and status.task_id not in live_transfer_ids(self._ledger):
             self.kill(status.task_id, status.agent_id, now)
 
     def _on_unrecorded_status(self, status: TaskStatus, now: float) -> None:
         """Handle a task without a record. If it was given up, kill it: it may have a successor."""
         ledger = self._ledger
         is_given_up = status.task_id in ledger.given_up or ledger.uninstalling is not None
-        if is_given_up and runs(status):
+        if is_given_up and is_live_status(status):
             if self.kill(status.task_id, status.agent_id, now):
                 # Force a write before the KILL. If a newer scheduler has taken over unnoticed, its
                 # records may have this task. The write then fails, and the KILL is never sent.
-                ledger.touch()
+                ledger.force_write()
                 self._outbox.log(f"killing {status.task_id}: it was replaced or removed")
             return
 
-        self._outbox.send(*ledger.observed.unrecorded.heard(status, now))
+        self._outbox.send(*ledger.observed.unrecorded.on_status_update(status, now))
         # Only the master proves that the task runs now. An agent may repeat an old update.
-        if runs(status) and status.source == "SOURCE_MASTER":
+        if is_live_status(status) and status.source == "SOURCE_MASTER":
             self._protect_instance_of_unrecorded_task(status.task_id)
-            note_missed_receiver(ledger, status)
+            confirm_target_if_receiver(ledger, status)
             protect_target_if_switched(ledger, status)
 
     def _protect_instance_of_unrecorded_task(self, task_id: str) -> None:
@@ -218,14 +218,14 @@ class TaskTracker:
         for length in range(2, len(name_parts)):
             instance = "-".join(name_parts[:length])
             # The task may run on a volume that a move has left, which is then no mere old copy.
-            doubt_copies(ledger, instance)
+            forget_move_copies(ledger, instance)
             pod = ledger.pods.get(instance)
             # Without a reservation, the instance's replicated volumes may be newer than the task.
             # Their storage shows whether they were used.
             if pod is None or pod.reservation is None:
                 continue
             # The volumes may have data by now, so the work that prepares them is marked as done.
-            warning = note_outdated(ledger, pod.name)
+            warning = protect_outdated_instance(ledger, pod.name)
             if warning:
                 self._outbox.log(warning, warning=True)
 
@@ -236,12 +236,12 @@ class TaskTracker:
         Stamps change often. So they are stored only when the record changes anyway, or a task ends.
         """
         remember_status_stamps(self._ledger, pod.reservation, status)
-        has_final_stamps = bool(status.signs.stamps) and not runs(status)
+        has_final_stamps = bool(status.signs.stamps) and not is_live_status(status)
         if has_final_stamps or (pod is not old_pod and pod != old_pod):
             return pod_with_reported_stamps(self._ledger, pod)
         return pod
 
-    def fetch_failed(self, event: FetchErrorRead) -> None:
+    def on_fetch_error_read(self, event: FetchErrorRead) -> None:
         """Add the error that was read from the sandbox of a failed launch to the task's record."""
         record_launch_error(self._ledger, self._outbox, event)
 
@@ -254,44 +254,44 @@ class TaskTracker:
         declines, task_ids = self._failed_calls.step(now)
         for decline in declines:
             self._outbox.send(decline)
-        self.ask(task_ids, now)
+        self.reconcile(task_ids, now)
 
-    def ask(self, task_ids: Iterable[str], now: float) -> None:
+    def reconcile(self, task_ids: Iterable[str], now: float) -> None:
         """Have these tasks reconciled. `follow_up` sends the call."""
         for task_id in task_ids:
             self._reconciler.ask(task_id, now)
 
     def kill(self, task_id: str, agent_id: str | None, now: float) -> bool:
         """Send a KILL. Return False if there is no subscription, or the last KILL is too recent."""
-        if not self._is_subscribed or not self._killer.begin(task_id, now):
+        if not self._is_subscribed or not self._killer.try_register_kill(task_id, now):
             return False
         self._outbox.send(Kill(task_id, agent_id))
         return True
 
     def follow_up(self, now: float) -> bool:
         """Send the due kills and reconciliations. Return whether work is left for the next step."""
-        for task_id, agent_id in self._pending.due_kills(now):
+        for task_id, agent_id in self._pending_kills.due_kills(now):
             self.kill(task_id, agent_id, now)
 
-        self.ask(self._timed_reconciliation.due_tasks(now), now)
+        self.reconcile(self._timed_reconciliation.due_tasks(now), now)
         if self._instances_to_list:
             self._list_tasks_for_round(now)
-        elif self._reconciler.round_due(now):
+        elif self._reconciler.is_round_due(now):
             self._begin_round(now)
-        task_ids = self._reconciler.due(now)
+        task_ids = self._reconciler.take_due_tasks(now)
         if task_ids:
             questions = tuple((task_id, self._agent_of(task_id)) for task_id in task_ids)
             self._outbox.send(Reconcile(questions))
         return (
-            self._pending.has_more
+            self._pending_kills.has_more
             or self._reconciler.unfinished
             or self._timed_reconciliation.has_more
         )
 
     def _agent_of(self, task_id: str) -> str | None:
         """Return the agent id for the reconciliation of a task; None if it is not known."""
-        if task_id == self._ledger.roll_call:  # the made-up task of `_start_round`
-            return NOWHERE
+        if task_id == self._ledger.sentinel_task_id:  # the made-up task of `_start_round`
+            return MADE_UP_AGENT_ID
         return self._ledger.agent_of(task_id) or self._ledger.observed.unrecorded.tasks.get(task_id)
 
     # -- rounds: the reconciliation of all tasks --------------------------------------------------
@@ -300,8 +300,8 @@ class TaskTracker:
         """Begin to list the tasks for a round. For a large service, later steps do the listing."""
         self._instances_to_list = self._ledger.changes.pod_names()
         self._listed_task_ids = []
-        self._reconciler.prepare()
-        if len(self._instances_to_list) <= MOST_LISTED:
+        self._reconciler.prepare_round()
+        if len(self._instances_to_list) <= MAX_LISTED_PER_STEP:
             self._list_tasks_for_round(now)
 
     def _list_tasks_for_round(self, now: float) -> None:
@@ -310,13 +310,13 @@ class TaskTracker:
         The first round of a scheduler process also checks the times in each record.
         """
         observed = self._ledger.observed
-        instances = take(self._instances_to_list, MOST_LISTED)
-        if not observed.has_own_times:
+        instances = take_first(self._instances_to_list, MAX_LISTED_PER_STEP)
+        if not observed.record_times_corrected:
             self._correct_future_times(instances, now)
         self._listed_task_ids += tasks_of_instances(self._ledger, instances)
         if self._instances_to_list:
             return
-        observed.has_own_times = True
+        observed.record_times_corrected = True
         listed_task_ids = self._listed_task_ids
         self._listed_task_ids = []
         self._start_round(listed_task_ids, now)
@@ -330,8 +330,8 @@ class TaskTracker:
         """
         ledger = self._ledger
         unrecorded = ledger.observed.unrecorded
-        searches_unrecorded_tasks = unrecorded.asks
-        made_up_task_id = ledger.roll_call
+        searches_unrecorded_tasks = unrecorded.awaits_reconciliation
+        made_up_task_id = ledger.sentinel_task_id
         task_ids = [*instance_task_ids, *tasks_outside_instances(ledger), *unrecorded.tasks]
         if searches_unrecorded_tasks:
             task_ids.append(made_up_task_id)
@@ -343,14 +343,14 @@ class TaskTracker:
         self._reconciler.start(task_ids, now, after=FIRST_DELAY if has_many_tasks else 0.0)
         self._outbox.send(Reconcile(()))
         if has_many_tasks and searches_unrecorded_tasks:
-            self._outbox.send(Reconcile(((made_up_task_id, NOWHERE),)))
+            self._outbox.send(Reconcile(((made_up_task_id, MADE_UP_AGENT_ID),)))
 
     def _correct_future_times(self, instances: Iterable[str], now: float) -> None:
         for instance in instances:
             pod = self._ledger.pods.get(instance)
             if pod is None:
                 continue
-            corrected_pod = not_from_the_future(pod, now, self._backoff.most)
+            corrected_pod = without_future_times(pod, now, self._backoff.most)
             if corrected_pod is not pod:
                 self._ledger.put_pod(corrected_pod)
                 self._outbox.log(
@@ -359,20 +359,20 @@ class TaskTracker:
                 )
 
 
-def not_from_the_future(pod: Pod, now: float, longest_pause: float) -> Pod:
+def without_future_times(pod: Pod, now: float, longest_pause: float) -> Pod:
     """Return the instance without impossible future times, or the same object if it has none.
 
     An earlier scheduler may have had a clock that was hours ahead. A timer that depends on its
     times would wait for hours. Only the end of a crash backoff may be in the future, by at most
     `longest_pause` seconds.
     """
-    latest = now + TOLERANCE_SECONDS
+    latest = now + CLOCK_TOLERANCE_SECONDS
     for task in pod.tasks:
         if (
             task.since > latest
-            or task.launched > latest
-            or (task.proving or 0.0) > latest
-            or task.not_before > latest + longest_pause
+            or task.launched_at > latest
+            or (task.min_ready_since or 0.0) > latest
+            or task.backoff_ends_at > latest + longest_pause
         ):
             return _with_corrected_times(pod, now, longest_pause)
     return pod
@@ -380,16 +380,16 @@ def not_from_the_future(pod: Pod, now: float, longest_pause: float) -> Pod:
 
 def _with_corrected_times(pod: Pod, now: float, longest_pause: float) -> Pod:
     """Return the instance with each impossible time set to the latest plausible time."""
-    latest = now + TOLERANCE_SECONDS
+    latest = now + CLOCK_TOLERANCE_SECONDS
     tasks = []
     for task in pod.tasks:
-        is_backoff_too_long = task.not_before > latest + longest_pause
+        is_backoff_too_long = task.backoff_ends_at > latest + longest_pause
         corrected_task = replace(
             task,
             since=now if task.since > latest else task.since,
-            launched=now if task.launched > latest else task.launched,
-            proving=now if (task.proving or 0.0) > latest else task.proving,
-            not_before=now + longest_pause if is_backoff_too_long else task.not_before,
+            launched_at=now if task.launched_at > latest else task.launched_at,
+            min_ready_since=now if (task.min_ready_since or 0.0) > latest else task.min_ready_since,
+            backoff_ends_at=now + longest_pause if is_backoff_too_long else task.backoff_ends_at,
         )
         tasks.append(corrected_task)
     return replace(pod, tasks=tuple(tasks))
@@ -402,9 +402,9 @@ def _with_previous_failures(old_pod: Pod, pod: Pod, task_id: str) -> Pod:
         if task is not None:
             restored_task = replace(
                 task,
-                failures=old_task.failures,
-                not_before=old_task.not_before,
-                failed=old_task.failed,
+                failure_count=old_task.failure_count,
+                backoff_ends_at=old_task.backoff_ends_at,
+                last_failure=old_task.last_failure,
             )
             return pod.with_task(restored_task)
     return pod

@@ -20,8 +20,8 @@ from dataclasses import replace
 from holdfast.core.effects import Log
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import RECEIVER, TRANSFER_PREFIX, Move, TransferTask
-from holdfast.core.records.task_records import DEAD
-from holdfast.core.records.unrecorded import runs
+from holdfast.core.records.task_records import DEAD_STATES
+from holdfast.core.records.unrecorded import is_live_status
 from holdfast.core.stamps.mismatches import record_mismatches
 from holdfast.core.stamps.reports import (
     pod_with_reported_stamps,
@@ -58,7 +58,7 @@ def apply_transfer_status(ledger: Ledger, status: TaskStatus, now: float) -> lis
     volume. The receiver's stamps belong to the target, and the sender's stamps to the instance's
     volumes.
     """
-    old_move = ledger.moves[ledger.index.transfers[status.task_id]]
+    old_move = ledger.moves[ledger.index.move_by_transfer_task[status.task_id]]
     assert old_move.session is not None
     move = _move_after_status(old_move, status, now)
     is_receiver = status.task_id == old_move.session.receiver.id
@@ -72,7 +72,7 @@ def apply_transfer_status(ledger: Ledger, status: TaskStatus, now: float) -> lis
     if is_receiver or pod is None:
         return []
     remember_status_stamps(ledger, pod.reservation, status)
-    if not runs(status):  # the sender's last stamps are stored
+    if not is_live_status(status):  # the sender's last stamps are stored
         pod_with_stamps = pod_with_reported_stamps(ledger, pod)
         if pod_with_stamps is not pod:
             ledger.put_pod(pod_with_stamps)
@@ -91,7 +91,7 @@ def _move_after_status(move: Move, status: TaskStatus, now: float) -> Move:
             # The target has an unexpected stamp. It is kept, like a target that has other files.
             task = replace(task, fault=NOT_EMPTY)
         if target is not None and proves_volumes_exist(status):
-            target = target.proven()
+            target = target.after_launch()
     elif task.digest:
         proof = proof_in(task.message)
         if proof is not None:
@@ -113,7 +113,7 @@ def _task_after_status(task: TransferTask, status: TaskStatus, now: float) -> Tr
     A dead task keeps its state. But a reconciliation may have reported the end first, without a
     message. So the agent's own update for the same state, which has a `uuid`, still counts.
     """
-    if task.state in DEAD and (status.state is not task.state or status.uuid is None):
+    if task.state in DEAD_STATES and (status.state is not task.state or status.uuid is None):
         return task
     if task.state is TaskState.RUNNING and status.state in (TaskState.STAGING, TaskState.STARTING):
         return task  # a late answer to a reconciliation
@@ -137,7 +137,7 @@ def _task_after_status(task: TransferTask, status: TaskStatus, now: float) -> Tr
 # -- moves whose records may be outdated ----------------------------------------------------------
 
 
-def note_missed_receiver(ledger: Ledger, status: TaskStatus) -> None:
+def confirm_target_if_receiver(ledger: Ledger, status: TaskStatus) -> None:
     """Mark a move's target as existing if this running task, which no record has, is its receiver.
 
     No offer has the target while the receiver uses it. Without this mark, the scheduler would
@@ -149,7 +149,7 @@ def note_missed_receiver(ledger: Ledger, status: TaskStatus) -> None:
             continue
         receiver_prefix = f"{ledger.task_prefix}{TRANSFER_PREFIX}{move.pod}-{RECEIVER}"
         if status.task_id.startswith(receiver_prefix):
-            ledger.put_move(replace(move, target=target.proven()))
+            ledger.put_move(replace(move, target=target.after_launch()))
 
 
 def protect_target_if_switched(ledger: Ledger, status: TaskStatus) -> None:
@@ -162,10 +162,10 @@ def protect_target_if_switched(ledger: Ledger, status: TaskStatus) -> None:
     for move in ledger.moves.values():
         is_on_target = move.target is not None and move.target.agent_id == status.agent_id
         if is_on_target and status.task_id.startswith(f"{ledger.task_prefix}{move.pod}-"):
-            ledger.observed.doubted[move.pod] = frozenset()
+            ledger.observed.doubted_moves[move.pod] = frozenset()
 
 
-def note_current(ledger: Ledger, status: TaskStatus) -> None:
+def end_doubt_if_not_switched(ledger: Ledger, status: TaskStatus) -> None:
     """End the doubt about a move if the update shows that the move has not switched.
 
     The doubt lists the recorded tasks that must all end before a switch, and their last updates are
@@ -174,9 +174,9 @@ def note_current(ledger: Ledger, status: TaskStatus) -> None:
     an unreachable agent.
     """
     needs_acknowledgement = status.uuid is not None
-    if not runs(status) and not needs_acknowledgement:
+    if not is_live_status(status) and not needs_acknowledgement:
         return
-    doubted_moves = ledger.observed.doubted
+    doubted_moves = ledger.observed.doubted_moves
     for instance, task_ids in list(doubted_moves.items()):
         if status.task_id in task_ids:
             del doubted_moves[instance]

@@ -20,7 +20,7 @@ from holdfast.core.records.reservations import Volume
 from holdfast_executor.contract.volume_use import DENIED, NO_SPACE, READ_ONLY, VANISHED, VolumeState
 
 
-def note_state(
+def record_reported_fault(
     ledger: Ledger, instance: str, volume: Volume, state: VolumeState, now: float
 ) -> Volume:
     """Store the beginning or the end of a fault that a report shows. Return the volume's record."""
@@ -61,6 +61,6 @@ def record_missing_volume(ledger: Ledger, instance: str, path: str, now: float) 
 def store_volume(ledger: Ledger, instance: str, volume: Volume) -> Volume:
     """Store the changed volume, and return it. The measured use of a vanished volume is dropped."""
     put_volume(ledger, instance, volume)
-    if volume.vanished is not None and volume.id in ledger.observed.used:
-        ledger.observed.used = ledger.observed.used.delete(volume.id)
+    if volume.vanished is not None and volume.id in ledger.observed.volume_use:
+        ledger.observed.volume_use = ledger.observed.volume_use.delete(volume.id)
     return volume

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from holdfast.core.instances.activity import activities
-from holdfast.core.instances.activity_table import NEW_DATA
+from holdfast.core.instances.activity_table import NEW_DATA_ACTIVITIES
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.triggers import TriggerRecord
 from holdfast.service.model import PlanSpec, PodSpec, ServiceSpec, TaskSpec
@@ -74,7 +74,7 @@ def secret_paths(service: ServiceSpec, plan: PlanSpec) -> list[str]:
     return sorted(paths)
 
 
-def data_mark(ledger: Ledger) -> tuple[str, ...]:
+def volumes_fingerprint(ledger: Ledger) -> tuple[str, ...]:
     """Return the fingerprint of the service's volumes, or `()` during a replacement or restore.
 
     A new volume changes the fingerprint, because it lacks the work of earlier runs. The fingerprint
@@ -83,11 +83,11 @@ def data_mark(ledger: Ledger) -> tuple[str, ...]:
     """
     parts: list[str] = []
     for name, pod in ledger.pods.items():
-        is_getting_new_data = activities(ledger, name, NEW_DATA)
+        is_getting_new_data = activities(ledger, name, NEW_DATA_ACTIVITIES)
         if is_getting_new_data:
             return ()
         parts += pod.volume_ids
-        if pod.has_live_tasks and not ledger.asks_as_target(pod.type)(pod.launched_with):
+        if pod.has_live_tasks and not ledger.comparison_with_target(pod.type)(pod.launched_with):
             parts.append(name)
     return (_digest(sorted(parts)),)
 
@@ -103,7 +103,7 @@ def due_after_update(record: TriggerRecord) -> TriggerRecord:
     return replace(record, inputs=fingerprints)
 
 
-def with_inputs(
+def with_fingerprints(
     record: TriggerRecord, current: Fingerprints, now: float
 ) -> tuple[TriggerRecord, list[str]]:
     """Return the record with the `current` fingerprints, and the names of the changed inputs.
@@ -127,8 +127,8 @@ def with_inputs(
     is_first_run = record.run is None or not record.inputs
     reason = _FIRST_RUN if is_first_run else _describe_change(changed)
     run = record.run
-    if record.open is not None:
-        run = replace(record.open, current=False)  # It may have used the old inputs.
+    if record.open_run is not None:
+        run = replace(record.open_run, current=False)  # It may have used the old inputs.
     changed_at = record.changed_at or now
     return replace(record, inputs=to_store, change=reason, changed_at=changed_at, run=run), changed
 

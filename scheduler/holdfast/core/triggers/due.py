@@ -13,7 +13,7 @@ DEFAULT_START_WITHIN_SECONDS = 3600.0
 """After a growth or a change, a run must begin within this time, unless `late-after` applies."""
 
 
-def next_run(triggers: Triggers, record: TriggerRecord) -> float | None:
+def next_scheduled_time(triggers: Triggers, record: TriggerRecord) -> float | None:
     """Return the next time of the schedule, which may be in the past.
 
     Return None if the plan has no schedule, or if an operator has suspended its triggers.
@@ -23,7 +23,7 @@ def next_run(triggers: Triggers, record: TriggerRecord) -> float | None:
     return next_time(triggers.schedule, record.due_from)
 
 
-def due(triggers: Triggers, record: TriggerRecord, now: float) -> list[Trigger]:
+def due_triggers(triggers: Triggers, record: TriggerRecord, now: float) -> list[Trigger]:
     """Return the triggers that ask for a run now.
 
     One run makes up for all times of the schedule that were missed.
@@ -33,13 +33,13 @@ def due(triggers: Triggers, record: TriggerRecord, now: float) -> list[Trigger]:
         fired.append(Trigger.CHANGE)
     if record.grown_at:
         fired.append(Trigger.GROWTH)
-    scheduled = next_run(triggers, record)
+    scheduled = next_scheduled_time(triggers, record)
     if scheduled is not None and scheduled <= now:
         fired.append(Trigger.SCHEDULE)
     return fired
 
 
-def why(trigger: Trigger, record: TriggerRecord) -> str:
+def describe_trigger(trigger: Trigger, record: TriggerRecord) -> str:
     """Return the reason for a run by this trigger, for a message."""
     if trigger is Trigger.CHANGE:
         return record.change
@@ -64,6 +64,6 @@ def late_times(triggers: Triggers, record: TriggerRecord) -> dict[Trigger, float
         # In a plan with a schedule, `late-after` is only about the schedule.
         if triggers.late_after and not triggers.schedule:
             times[trigger] = since + triggers.late_after
-        elif record.open is None:  # No run is under way.
+        elif record.open_run is None:  # No run is under way.
             times[trigger] = since + DEFAULT_START_WITHIN_SECONDS
     return times

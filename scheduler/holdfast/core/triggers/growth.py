@@ -17,7 +17,7 @@ def deployed_counts(ledger: Ledger, pod_types: Collection[str]) -> dict[str, int
 
     A scale-up only counts when the deployment of the entire service is complete.
     """
-    last_deployed = ledger.configs.get(ledger.deployed or "")
+    last_deployed = ledger.configs.get(ledger.deployed_config_id or "")
     if last_deployed is None:
         return {}
     return {
@@ -43,14 +43,14 @@ def with_counts(record: TriggerRecord, counts: Mapping[str, int], now: float) ->
         covered[pod_type] = min(count, record.counts.get(pod_type, count))
 
     run = record.run
-    if record.open is not None:
+    if record.open_run is not None:
         # A scale-down also lowers the counts that the run under way will cover.
         run_counts = {
             pod_type: min(count, counts[pod_type])
-            for pod_type, count in record.open.counts.items()
+            for pod_type, count in record.open_run.counts.items()
             if pod_type in counts
         }
-        run = replace(record.open, counts=run_counts)
+        run = replace(record.open_run, counts=run_counts)
 
     grown_at = 0.0
     if has_grown(counts, covered):

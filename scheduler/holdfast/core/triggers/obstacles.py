@@ -58,7 +58,7 @@ def instances_not_serving(ledger: Ledger, plan: PlanSpec, down: Collection[str])
                     yield name
 
 
-def growth_at_work(ledger: Ledger, pod_type: str) -> str | None:
+def why_leaving_waits_for_cleanup(ledger: Ledger, pod_type: str) -> str | None:
     """Return why an instance of the type must not hand its data over and leave yet, or None.
 
     It waits while a one-off task of an `after-growth` plan runs in an instance that stays. Such a
@@ -68,7 +68,7 @@ def growth_at_work(ledger: Ledger, pod_type: str) -> str | None:
         if plan.triggers is None or pod_type not in plan.triggers.after_growth:
             continue
         for pod, task, _ in tasks_launched_by(ledger, name):
-            stays = ledger.rank(pod.name) is not None
+            stays = ledger.position_if_wanted(pod.name) is not None
             if stays and task.live and ledger.spec_of(pod).ends(task.name):
                 return f"{task.name} of {pod.name} must end first, which plan {name} has started"
     return None
@@ -77,7 +77,9 @@ def growth_at_work(ledger: Ledger, pod_type: str) -> str | None:
 def why_secrets_missing(service: ServiceSpec, plan: PlanSpec, shortage: Shortage) -> str | None:
     """Return which secret or certificate a task of the plan lacks, or None if none is missing."""
     for pod, task in tasks_of(service, plan):
-        why = shortage.of(pod, [task.name]) or shortage.of_own(pod, [task.name])
+        why = shortage.why_tasks_wait(pod, [task.name]) or shortage.why_task_secrets_missing(
+            pod, [task.name]
+        )
         if why:
             return why
     return None

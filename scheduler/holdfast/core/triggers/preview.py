@@ -17,7 +17,7 @@ from holdfast.service.model import PlanSpec, ServiceSpec
 from holdfast.service.update_preview import NOTHING, InstancePreview
 
 
-def with_runs(
+def with_triggered_plans(
     previews: Iterable[InstancePreview], view: View | None, new: ServiceSpec
 ) -> Iterator[InstancePreview]:
     """Yield the previews, each with the plans that the definition `new` triggers in its instance.
@@ -26,7 +26,7 @@ def with_runs(
     """
     remarks: dict[str, list[str]] = {}
     for plan in new.triggered.values():
-        record = view.triggers.get(plan.name) if view is not None else None
+        record = view.trigger_records.get(plan.name) if view is not None else None
         if _triggers_change(view, new, plan, record) or _triggers_growth(view, new, plan, record):
             for name in _instances_with_steps(new, plan):
                 remarks.setdefault(name, []).append(_describe_run(plan, record))
@@ -68,9 +68,9 @@ def _triggers_growth(
     view: View | None, new: ServiceSpec, plan: PlanSpec, record: TriggerRecord | None
 ) -> bool:
     """Return whether a pod type of `after-growth` gets more instances. A new type does not grow."""
-    if view is None or view.deployed is None or plan.triggers is None:
+    if view is None or view.deployed_config_id is None or plan.triggers is None:
         return False
-    old_counts = {pod.type: pod.count for pod in view.configs[view.deployed].pods}
+    old_counts = {pod.type: pod.count for pod in view.configs[view.deployed_config_id].pods}
     if record is not None:
         old_counts.update(record.counts)  # These are lower while an earlier growth awaits its run.
     return any(

@@ -15,9 +15,14 @@ The state of each plan is stored in its `TriggerRecord`, in the *ledger* (the se
 from collections.abc import Callable
 from dataclasses import replace
 
-from holdfast.core.backups.tasks import end_task
+from holdfast.core.backups.tasks import request_kill
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.instances.activity import EVERY, Anywhere, announce, passes
+from holdfast.core.instances.activity import (
+    ALL_INSTANCES,
+    ServiceWideBlockers,
+    announce,
+    may_overtake,
+)
 from holdfast.core.instances.activity_table import Activity
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.outbox import Outbox
@@ -25,12 +30,12 @@ from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.triggers import PlanRun, RunState, Trigger, TriggerRecord
 from holdfast.core.triggers import changes, growth, runs
-from holdfast.core.triggers.due import due, why
+from holdfast.core.triggers.due import describe_trigger, due_triggers
 from holdfast.core.triggers.obstacles import (
-    growth_at_work,
     has_steps,
     instances_not_serving,
     stops_servers,
+    why_leaving_waits_for_cleanup,
     why_secrets_missing,
 )
 from holdfast.core.triggers.stalls import StallTimer, has_failing_instance, is_unchanged_by_update
@@ -58,7 +63,7 @@ class TriggerRunner:
         self._ledger = ledger
         """The records of the service."""
         self._plans = [
-            _Plan(ledger, outbox, gate, is_complete, spec)
+            _TriggeredPlan(ledger, outbox, gate, is_complete, spec)
             for spec in ledger.service.triggered.values()
         ]
         """The plans that have triggers."""
@@ -73,7 +78,7 @@ class TriggerRunner:
         announce(ledger, Activity.CLEANUP, {})
 
     @property
-    def waits(self) -> dict[str, str]:
+    def wait_reasons(self) -> dict[str, str]:
         """Why each plan waits that is due or has an open run, by the name of the plan."""
         return {plan.name: plan.wait_reason for plan in self._plans if plan.wait_reason}
 
@@ -85,29 +90,29 @@ class TriggerRunner:
             self._load_records(now)
         if not self._plans:
             return
-        leaving = ledger.leaving()
+        leaving = ledger.next_to_decommission()
         if leaving is not None:
             for plan in self._plans:
                 plan.on_instance_leaving(leaving.type)
-        if ledger.deployed is None:
+        if ledger.deployed_config_id is None:
             return  # No trigger fires before the first deployment is complete.
 
         # During an update, the fingerprint of the volumes stays as it is.
-        is_deployed = ledger.deployed == ledger.target_id
+        is_deployed = ledger.deployed_config_id == ledger.target_id
         if is_deployed and (self._changed_instances or self._data_fingerprint is None):
             self._changed_instances.clear()
-            self._data_fingerprint = changes.data_mark(ledger)
+            self._data_fingerprint = changes.volumes_fingerprint(ledger)
         for plan in self._plans:
             plan.observe(self._data_fingerprint or (), now)
 
     def _load_records(self, now: float) -> None:
         """Give each plan with triggers a valid record, and delete the records of other plans."""
         ledger = self._ledger
-        obsolete = [name for name in ledger.triggers if name not in ledger.service.triggered]
+        obsolete = [name for name in ledger.trigger_records if name not in ledger.service.triggered]
         for name in obsolete:
             runs.drop_record(ledger, name)
         for plan in self._plans:
-            ledger.put_triggers(runs.adopted(ledger, plan.name, now))
+            ledger.put_triggers(runs.record_to_continue_with(ledger, plan.name, now))
 
     def step(self, connected: bool, now: float) -> bool:
         """Begin, hold or end the run of each plan. `connected` is about the Mesos master.
@@ -117,23 +122,32 @@ class TriggerRunner:
         if not self._plans:
             return False
         ledger = self._ledger
-        before = (dict(ledger.orders), dict(ledger.holds), ledger.repairing, ledger.announced)
-        pods_before = ledger.index.snapshot
+        before = (
+            dict(ledger.plan_overrides),
+            dict(ledger.plan_holds),
+            ledger.repairing_plans,
+            ledger.announced,
+        )
+        pods_before = ledger.index.pods_snapshot
         self.observe(now)
         for plan in self._plans:
             plan.step(connected, now)
         self._announce_cleanup()
-        after = (ledger.orders, ledger.holds, ledger.repairing, ledger.announced)
-        return before != after or pods_before is not ledger.index.snapshot
+        after = (ledger.plan_overrides, ledger.plan_holds, ledger.repairing_plans, ledger.announced)
+        return before != after or pods_before is not ledger.index.pods_snapshot
 
     def _announce_cleanup(self) -> None:
         """Make a pending decommission wait while a task of an `after-growth` plan runs."""
-        leaving = self._ledger.leaving()
-        reason = growth_at_work(self._ledger, leaving.type) if leaving is not None else None
-        announce(self._ledger, Activity.CLEANUP, {EVERY: reason} if reason else {})
+        leaving = self._ledger.next_to_decommission()
+        reason = (
+            why_leaving_waits_for_cleanup(self._ledger, leaving.type)
+            if leaving is not None
+            else None
+        )
+        announce(self._ledger, Activity.CLEANUP, {ALL_INSTANCES: reason} if reason else {})
 
 
-class _Plan:
+class _TriggeredPlan:
     """One plan with triggers. Each new definition of the service gets new objects."""
 
     def __init__(
@@ -186,10 +200,12 @@ class _Plan:
         if not triggers.after_growth:
             # Only a cleanup after a growth would delete data that a leaving instance hands over.
             ignored.append(Activity.LAST_STEPS)
-        self._other_operations = Anywhere(ledger, self._activity, ignored)
+        self._other_operations = ServiceWideBlockers(ledger, self._activity, ignored)
         """Finds the operations, on any instance, that an automatic run must wait for."""
         is_cleanup = triggers.after_growth and not self._stops_servers
-        self._holds_operator = Anywhere(ledger, Activity.GROWTH_RUN) if is_cleanup else None
+        self._manual_run_obstacles = (
+            ServiceWideBlockers(ledger, Activity.GROWTH_RUN) if is_cleanup else None
+        )
         """Finds the operations that even a run by an operator waits for. None if there are none."""
 
         self._last_observed: object = None
@@ -201,7 +217,7 @@ class _Plan:
 
     @property
     def _record(self) -> TriggerRecord:
-        return self._ledger.triggers[self.name]
+        return self._ledger.trigger_records[self.name]
 
     # -- triggers that fire -----------------------------------------------------------------------
 
@@ -209,7 +225,7 @@ class _Plan:
         """Update the plan's record with its schedule, the counts of pods, and the fingerprints."""
         ledger = self._ledger
         secret_fingerprints = self._gate.shortage.marks
-        observed = (ledger.deployed, data_fingerprint, secret_fingerprints)
+        observed = (ledger.deployed_config_id, data_fingerprint, secret_fingerprints)
         if observed == self._last_observed:
             return
 
@@ -227,7 +243,7 @@ class _Plan:
             for path in self._secret_paths:
                 fingerprints[f"secret {path}"] = secret_fingerprints.get(path, ())
             fingerprints[changes.DATA_INPUT] = data_fingerprint
-        record, changed = changes.with_inputs(record, fingerprints, now)
+        record, changed = changes.with_fingerprints(record, fingerprints, now)
         # The first call waits too, because the state of new secrets arrives only in the next step.
         if changed or self._last_observed is None:
             self._settled_at = now + SETTLE_SECONDS
@@ -241,25 +257,25 @@ class _Plan:
         """
         has_phase = any(phase.pod == pod_type for phase in self._spec.phases)
         if has_phase and self.triggers.schedule and not self._stops_servers:
-            runs.discount(self._ledger, self.name)
+            runs.mark_run_not_full(self._ledger, self.name)
 
     # -- runs -------------------------------------------------------------------------------------
 
     def step(self, connected: bool, now: float) -> None:
         """End a complete run, begin a due run, stop overdue tasks, and update the hold."""
         self.wait_reason = None
-        if self._record.open is not None and self._is_complete(self.name):
+        if self._record.open_run is not None and self._is_complete(self.name):
             run = runs.complete_run(self._ledger, self.name, now)
             remark = ", but steps were only marked so" if run.state is RunState.FORCED else ""
             self._outbox.log(f"run {run.number} of plan {self.name} is complete{remark}")
-        knows_all_tasks = connected and self._gate.reconciled
+        knows_all_tasks = connected and self._gate.is_reconciled
         if knows_all_tasks:
             if self._has_steps and self._record.suspended is None:
                 self._begin_if_due(now)
-            open_run = self._record.open
+            open_run = self._record.open_run
             if open_run is not None:
-                self._end_overdue(open_run, now)
-        self._hold(now)
+                self._stop_overdue_tasks(open_run, now)
+        self._update_hold(now)
 
     def _begin_if_due(self, now: float) -> None:
         """Begin a run for the first due trigger that has no obstacle.
@@ -267,9 +283,11 @@ class _Plan:
         The new run may take the place of an open run that is outdated.
         """
         record = self._record
-        fired = due(self.triggers, record, now)
-        if record.open is not None:
-            fired = [trigger for trigger in fired if self._outdates(trigger, record.open, now)]
+        fired = due_triggers(self.triggers, record, now)
+        if record.open_run is not None:
+            fired = [
+                trigger for trigger in fired if self._may_replace_run(trigger, record.open_run, now)
+            ]
         for trigger in fired:
             if trigger is Trigger.CHANGE and now < self._settled_at:
                 return
@@ -287,14 +305,14 @@ class _Plan:
     def _begin(self, trigger: Trigger, old_record: TriggerRecord, now: float) -> None:
         ledger = self._ledger
         run = runs.begin_run(ledger, self.name, trigger, parameters={}, is_deployed=True, now=now)
-        if ledger.deployed != ledger.target_id and not self._ignores_update:
+        if ledger.deployed_config_id != ledger.target_id and not self._ignores_update:
             # The run overtakes a stuck update, so some instances will run the old tasks.
             ledger.put_triggers(changes.due_after_update(self._record))
-        instead = f", in place of run {old_record.open.number}" if old_record.open else ""
+        instead = f", in place of run {old_record.open_run.number}" if old_record.open_run else ""
         text = f"plan {self.name} starts as run {run.number}{instead}"
-        self._outbox.log(f"{text}: {why(trigger, old_record)}")
+        self._outbox.log(f"{text}: {describe_trigger(trigger, old_record)}")
 
-    def _outdates(self, trigger: Trigger, run: PlanRun, now: float) -> bool:
+    def _may_replace_run(self, trigger: Trigger, run: PlanRun, now: float) -> bool:
         """Return whether a new run for the due trigger may take the place of the open `run`.
 
         It may if the open run would have to be repeated anyway, and has no task running.
@@ -326,15 +344,15 @@ class _Plan:
         """Return whether a task of the plan fails, or one of the plan's instances is not ready."""
         not_serving = self._first_instance_not_serving(now)
         launched = runs.tasks_launched_by(self._ledger, self.name)
-        return not_serving is not None or any(task.failures for _, task, _ in launched)
+        return not_serving is not None or any(task.failure_count for _, task, _ in launched)
 
-    def _hold(self, now: float) -> None:
+    def _update_hold(self, now: float) -> None:
         """Set the plan's hold, which says where the coordinator may launch tasks of the open run.
 
         A hold with a text blocks all launches. The hold "" blocks the launches in instances that
         are down. None blocks nothing.
         """
-        run = self._record.open
+        run = self._record.open_run
         hold = None
         overrides_hold = False
         if run is not None and run.trigger is not Trigger.OPERATOR and not self._stops_servers:
@@ -342,12 +360,12 @@ class _Plan:
             hold = self.wait_reason or ""
             if self._may_be_repair(now):
                 overrides_hold = self._why_operation_blocks(stalled=True) is None
-        elif run is not None and self._holds_operator is not None:
-            self.wait_reason = self._holds_operator.obstacle() or None
+        elif run is not None and self._manual_run_obstacles is not None:
+            self.wait_reason = self._manual_run_obstacles.why_blocked() or None
             hold = self.wait_reason
-        self._ledger.hold(self.name, hold, overrides_hold)
+        self._ledger.set_plan_hold(self.name, hold, overrides_hold)
 
-    def _end_overdue(self, run: PlanRun, now: float) -> None:
+    def _stop_overdue_tasks(self, run: PlanRun, now: float) -> None:
         """Stop the one-off tasks that exceed the plan's `timeout`. Their steps then try again."""
         ledger = self._ledger
         timeout = self.triggers.timeout
@@ -355,11 +373,11 @@ class _Plan:
             return
         self._next_timeout_check = now + TIMEOUT_CHECK_SECONDS
         for pod, task, _ in runs.tasks_launched_by(ledger, self.name):
-            is_overdue = task.live and task.stopping is None and now - task.launched > timeout
+            is_overdue = task.live and task.stop_cause is None and now - task.launched_at > timeout
             if is_overdue and not task.paused and ledger.spec_of(pod).ends(task.name):
                 reason = f"it has not ended within the `timeout` of {duration(timeout)}"
                 subject = f"{task.name} of {pod.name}"
-                end_task(ledger, pod.name, task.name, reason, now)
+                request_kill(ledger, pod.name, task.name, reason, now)
                 self._outbox.log(f"stopping {subject}: {reason}", warning=True)
                 run = replace(run, timed_out=subject, timed_out_at=run.timed_out_at or now)
                 ledger.put_triggers(replace(self._record, run=run))
@@ -370,7 +388,7 @@ class _Plan:
         """Return the operation or the instance that an automatic run must wait for, or None."""
         obstacle = self._why_operation_blocks(stalled=False)
         is_stuck = self._stall_timer.is_stuck(obstacle, self._gate.down.names, now)
-        if is_stuck and self._ledger.deployed is not None:
+        if is_stuck and self._ledger.deployed_config_id is not None:
             obstacle = self._why_operation_blocks(stalled=True)
         if obstacle is not None:
             return obstacle
@@ -386,19 +404,21 @@ class _Plan:
         """
         ledger = self._ledger
         # After a rollback to the deployed definition, only the deploy plan shows the update.
-        is_updating = ledger.deployed != ledger.target_id or not self._is_complete(DEPLOY)
-        may_overtake = self._ignores_update or (stalled and passes(self._activity, Activity.UPDATE))
-        if is_updating and not may_overtake:
-            return f"the {'update' if ledger.deployed else 'deployment'} is not complete"
-        return self._other_operations.obstacle(stalled) or None
+        is_updating = ledger.deployed_config_id != ledger.target_id or not self._is_complete(DEPLOY)
+        passes_update = self._ignores_update or (
+            stalled and may_overtake(self._activity, Activity.UPDATE)
+        )
+        if is_updating and not passes_update:
+            return f"the {'update' if ledger.deployed_config_id else 'deployment'} is not complete"
+        return self._other_operations.why_blocked(stalled) or None
 
     def _may_be_repair(self, now: float) -> bool:
         """Return whether an instance fails, and a run of this plan may be what it needs."""
-        if not self._activity.value.repairs or self._ledger.deployed is None:
+        if not self._activity.value.repairs or self._ledger.deployed_config_id is None:
             return False
         changed_at = self._settled_at - SETTLE_SECONDS
         return has_failing_instance(self._ledger, self._gate.down.names, changed_at, now)
 
     def _first_instance_not_serving(self, now: float) -> str | None:
-        down = {*self._gate.down.names, *self._gate.unready(now)}
+        down = {*self._gate.down.names, *self._gate.unready_instances(now)}
         return next(instances_not_serving(self._ledger, self._spec, down), None)

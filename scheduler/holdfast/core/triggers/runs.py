@@ -15,14 +15,14 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
-from holdfast.core.backups.tasks import forgive
+from holdfast.core.backups.tasks import clear_backoff
 from holdfast.core.plans.derive import custom_overrides
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import Task
 from holdfast.core.records.triggers import PlanRun, RunState, Trigger, TriggerRecord
-from holdfast.core.tasks.tracker import TOLERANCE_SECONDS
+from holdfast.core.tasks.tracker import CLOCK_TOLERANCE_SECONDS
 from holdfast.core.triggers.growth import deployed_counts, has_grown
 from holdfast.service.model import Goal
 from holdfast.service.plan_parameters import tasks_of
@@ -46,7 +46,7 @@ def tasks_launched_by(ledger: Ledger, plan: str) -> Iterator[TaskOfRun]:
     """
     for pod in list(ledger.pods.values()):
         for task in pod.tasks:
-            plan_of_task, _, number = task.run.rpartition("/")
+            plan_of_task, _, number = task.plan_run.rpartition("/")
             if plan_of_task == plan and number.isdecimal():
                 yield TaskOfRun(pod, task, int(number))
 
@@ -61,7 +61,7 @@ def begin_run(
 ) -> PlanRun:
     """Begin a new run at the first step. `record_run_start` explains `is_deployed`."""
     service = ledger.service
-    old_overrides = custom_overrides(ledger.orders, plan)
+    old_overrides = custom_overrides(ledger.plan_overrides, plan)
     last_number = old_overrides.run
     if any(task.goal is Goal.RUNNING for _, task in tasks_of(service, service.plan(plan))):
         # Run 1 of a plan counts a server that already runs as done. This run must restart it.
@@ -69,22 +69,24 @@ def begin_run(
     for pod, task, run_number in tasks_launched_by(ledger, plan):
         # After a loss of the records, only the tasks show which numbers were used.
         last_number = max(last_number, run_number)
-        forgive(ledger, pod.name, task.name)  # Failures in earlier runs cause no backoff.
+        clear_backoff(ledger, pod.name, task.name)  # Failures in earlier runs cause no backoff.
     overrides = PlanOverrides(
         plan, phases=old_overrides.phases, run=last_number + 1, parameters=parameters, started=now
     )
-    ledger.put_orders(overrides)
-    return note_run(ledger, plan, trigger, is_deployed, now)
+    ledger.put_plan_overrides(overrides)
+    return record_run_start(ledger, plan, trigger, is_deployed, now)
 
 
-def note_run(ledger: Ledger, plan: str, trigger: Trigger, is_deployed: bool, now: float) -> PlanRun:
+def record_run_start(
+    ledger: Ledger, plan: str, trigger: Trigger, is_deployed: bool, now: float
+) -> PlanRun:
     """Store in the `TriggerRecord` that the run in the plan's overrides begins now.
 
     `is_deployed` is False during a deployment or an update. Instances may then have an old
     definition, and new instances may still join. So the run satisfies no growth and no change.
     """
-    record = ledger.triggers[plan]
-    overrides = ledger.orders[plan]
+    record = ledger.trigger_records[plan]
+    overrides = ledger.plan_overrides[plan]
     is_full = not overrides.parameters
     covers_current_state = is_full and is_deployed
     counts = deployed_counts(ledger, record.counts) if covers_current_state else {}
@@ -101,11 +103,11 @@ def complete_run(ledger: Ledger, plan: str, now: float) -> PlanRun:
     If an operator has forced steps to complete, the run still satisfies a growth or a change. But
     it does not count as `proven`, so a plan with a schedule can still become late.
     """
-    record = ledger.triggers[plan]
-    overrides = ledger.orders[plan]
-    assert record.open is not None
+    record = ledger.trigger_records[plan]
+    overrides = ledger.plan_overrides[plan]
+    assert record.open_run is not None
     state = RunState.FORCED if overrides.forced else RunState.COMPLETE
-    run = replace(record.open, state=state, ended=now)
+    run = replace(record.open_run, state=state, ended=now)
     record = replace(record, run=run)
     if run.whole:
         if state is RunState.COMPLETE:
@@ -120,14 +122,14 @@ def complete_run(ledger: Ledger, plan: str, now: float) -> PlanRun:
         grown_at = record.grown_at if has_grown_since else 0.0
         record = replace(record, counts=covered, grown_at=grown_at)
     ledger.put_triggers(record)
-    ledger.put_orders(replace(overrides, interrupted=True))
+    ledger.put_plan_overrides(replace(overrides, interrupted=True))
     return run
 
 
-def discount(ledger: Ledger, plan: str) -> None:
+def mark_run_not_full(ledger: Ledger, plan: str) -> None:
     """Mark the open run, if any, as not full. The scheduled times it stood for are due again."""
-    record = ledger.triggers[plan]
-    run = record.open
+    record = ledger.trigger_records[plan]
+    run = record.open_run
     if run is None or not run.whole:
         return
     satisfied_until = max(record.proven, record.scheduled_at)
@@ -141,17 +143,17 @@ def drop_record(ledger: Ledger, plan: str) -> None:
     An open run that a trigger has started is paused. It would no longer wait for updates or for
     instances that are down, so it must launch no further task.
     """
-    run = ledger.triggers[plan].open
-    if run is not None and run.trigger is not Trigger.OPERATOR and plan in ledger.orders:
-        ledger.put_orders(replace(ledger.orders[plan], interrupted=True))
+    run = ledger.trigger_records[plan].open_run
+    if run is not None and run.trigger is not Trigger.OPERATOR and plan in ledger.plan_overrides:
+        ledger.put_plan_overrides(replace(ledger.plan_overrides[plan], interrupted=True))
     ledger.drop_triggers(plan)
 
 
-def adopted(ledger: Ledger, plan: str, now: float) -> TriggerRecord:
+def record_to_continue_with(ledger: Ledger, plan: str, now: float) -> TriggerRecord:
     """Return the record with which a plan continues after a scheduler's start or an update."""
-    record = ledger.triggers.get(plan, TriggerRecord(plan))
-    overrides = ledger.orders.get(plan)
-    if record.open is None and overrides is not None and not overrides.interrupted:
+    record = ledger.trigger_records.get(plan, TriggerRecord(plan))
+    overrides = ledger.plan_overrides.get(plan)
+    if record.open_run is None and overrides is not None and not overrides.interrupted:
         # An operator has started the plan before the plan had triggers.
         is_full = bool(overrides.started) and not overrides.parameters
         run = PlanRun(overrides.run, Trigger.OPERATOR, overrides.started or now, is_full)
@@ -161,7 +163,7 @@ def adopted(ledger: Ledger, plan: str, now: float) -> TriggerRecord:
 
 def _without_future_times(record: TriggerRecord, now: float) -> TriggerRecord:
     """Return the record without the times that a scheduler with a fast clock has stored."""
-    latest_plausible = now + TOLERANCE_SECONDS
+    latest_plausible = now + CLOCK_TOLERANCE_SECONDS
 
     def clamp(time: float) -> float:
         return now if time > latest_plausible else time

@@ -33,8 +33,8 @@ def has_failing_instance(
     loop. It also fails if it was launched before the change and is still not ready. An instance
     that is being removed fails if one of its tasks has failed twice in a row.
     """
-    leaving = ledger.leaving()
-    if leaving is not None and any(task.failures > 1 for task in leaving.tasks):
+    leaving = ledger.next_to_decommission()
+    if leaving is not None and any(task.failure_count > 1 for task in leaving.tasks):
         return True
     for name in down:
         pod = ledger.pods.get(name)
@@ -48,8 +48,8 @@ def has_failing_instance(
 def _is_starting_since_before(ledger: Ledger, pod: Pod, time: float) -> bool:
     """Return whether a long-running task was launched before `time`, and is not ready yet."""
     for task in pod.tasks:
-        is_starting = task.live and not (task.running or task.stopping or task.paused)
-        if is_starting and task.launched < time and not ledger.spec_of(pod).ends(task.name):
+        is_starting = task.live and not (task.running or task.stop_cause or task.paused)
+        if is_starting and task.launched_at < time and not ledger.spec_of(pod).ends(task.name):
             return True
     return False
 
@@ -84,7 +84,7 @@ class StallTimer:
         Nothing is stuck while an operator has paused the update, or has a canary to release.
         """
         # Earlier in each step, the coordinator has dropped the canaries of a previous definition.
-        overrides = self._ledger.orders.get(DEPLOY)
+        overrides = self._ledger.plan_overrides.get(DEPLOY)
         is_paused = overrides is not None and overrides.has_pause
         signs = _ProgressSigns(obstacle, set(down), len(self._ledger.pods), is_paused)
         if signs != self._signs:
@@ -98,11 +98,11 @@ def is_unchanged_by_update(ledger: Ledger, plan: PlanSpec) -> bool:
 
     Those are the new definition, the last deployed one, and the definition of each instance.
     """
-    if ledger.deployed is None:
+    if ledger.deployed_config_id is None:
         return False
     new_fingerprints = definition_fingerprints(ledger.service, plan)
-    ids_in_use = {ledger.config_for(pod, may_move=False) for pod in ledger.pods.values()}
-    for config_id in (ledger.deployed, *ids_in_use):
+    ids_in_use = {ledger.config_for(pod, may_update=False) for pod in ledger.pods.values()}
+    for config_id in (ledger.deployed_config_id, *ids_in_use):
         old_service = ledger.configs.get(config_id)
         if old_service is None or plan.name not in old_service.triggered:
             return False

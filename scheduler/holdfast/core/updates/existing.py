@@ -12,11 +12,11 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from holdfast.core.records.kept_kind import with_kept_kind
+from holdfast.core.records.kept_volume_kind import with_present_volume_kind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pod_kinds import PodKinds
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.sizes import as_all_are
+from holdfast.core.records.sizes import with_sizes_of_all_instances
 from holdfast.core.records.stored_service import StoredService
 from holdfast.core.volumes.taken import taken_disk
 from holdfast.inputs.problems import Problem
@@ -86,7 +86,7 @@ def _declared_volumes(pod: PodSpec) -> Iterator[tuple[str, VolumeSpec]]:
             yield yaml_path, volume
 
 
-def existing(records: StoredService) -> ExistingService:
+def existing_service(records: StoredService) -> ExistingService:
     """Return what exists of the service, according to its records."""
     target = records.service
     configs = records.configs
@@ -94,11 +94,13 @@ def existing(records: StoredService) -> ExistingService:
     # Similar instances are grouped, and the one with the highest index stands for its group. So the
     # cost does not grow with the size of the service.
     groups = records.kinds if isinstance(records, Ledger) else PodKinds(records.pods)
-    samples = groups.samples()
+    samples = groups.one_of_each_kind()
 
     with_data: dict[str, list[Pod]] = defaultdict(list)
     for pod in samples:
-        uses_replicated_volumes = pod.replicated and (pod.tasks or pod.type in target_specs)
+        uses_replicated_volumes = pod.replicated_volume_ids and (
+            pod.tasks or pod.type in target_specs
+        )
         if pod.may_hold_data or uses_replicated_volumes:
             with_data[pod.type].append(pod)
     replicated_paths = _replicated_paths(records, samples)
@@ -113,13 +115,16 @@ def existing(records: StoredService) -> ExistingService:
         target=target,
         definition=replace(target, pods=tuple(existing_specs)),
         changeable_fields=_changeable_fields(records, samples, has_data=bool(with_data)),
-        earlier_definitions=(target, *_definitions_in_use(with_data, records.deployed, configs)),
+        earlier_definitions=(
+            target,
+            *_definitions_in_use(with_data, records.deployed_config_id, configs),
+        ),
         unused_volumes=unused_volumes,
         taken_disk=taken_disk(records),
     )
 
 
-def launched_as(records: StoredService) -> dict[str, PodSpec]:
+def launched_pod_specs(records: StoredService) -> dict[str, PodSpec]:
     """Return the pod that each placed instance was launched as, by the name of the instance.
 
     The volumes have the kinds that the instance really has, and the sizes that an operator has set.
@@ -131,8 +136,10 @@ def launched_as(records: StoredService) -> dict[str, PodSpec]:
             continue
         key = (pod.launched_with, pod.type)
         if key not in shared_specs:
-            shared_specs[key] = as_all_are(_launched_spec(pod, records.configs), records.sizes)
-        launched[name] = with_kept_kind(shared_specs[key], pod, records.replicas)
+            shared_specs[key] = with_sizes_of_all_instances(
+                _launched_spec(pod, records.configs), records.sizes
+            )
+        launched[name] = with_present_volume_kind(shared_specs[key], pod, records.replicas)
     return launched
 
 
@@ -140,7 +147,7 @@ def _replicated_paths(records: StoredService, pods: Iterable[Pod]) -> dict[str, 
     """Return the container paths of the instances' replicated (Ceph) volumes, by pod type."""
     paths: dict[str, set[str]] = defaultdict(set)
     for pod in pods:
-        for volume_id in pod.replicated:
+        for volume_id in pod.replicated_volume_ids:
             volume = records.replicas.volumes.get(volume_id)
             if volume is not None:
                 paths[pod.type].add(volume.path)
@@ -155,7 +162,7 @@ def _changeable_fields(
 ) -> tuple[str, ...]:
     """Return the fields of the definition on which no data and no reservation depends yet."""
     # These instances have left their reservations, which are kept until an operator destroys them.
-    retired_pods = [retired.former for retired in records.retired.values()]
+    retired_pods = [retired.former_record for retired in records.retired.values()]
     fields: list[str] = []
     if not has_data and not any(pod.may_hold_data for pod in retired_pods):
         fields += ("user", "region")
@@ -263,8 +270,8 @@ def _config_ids_in_use(pod: Pod, configs: DefinitionsById) -> Iterator[str]:
     yield pod.launched_with
     servers = _launched_spec(pod, configs).vital_tasks
     for task in pod.tasks:
-        if task.reached and task.name in servers:
-            yield task.reached
+        if task.goal_reached_under and task.name in servers:
+            yield task.goal_reached_under
 
 
 def _launched_spec(pod: Pod, configs: DefinitionsById) -> PodSpec:

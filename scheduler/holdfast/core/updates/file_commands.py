@@ -17,14 +17,14 @@ FILE_COMMANDS_PATH = "file-commands"
 """The path of that record among the records of the service."""
 
 
-def still_used(trusted: frozenset[str], ledger: Ledger) -> frozenset[str]:
+def trusted_command_ids(trusted: frozenset[str], ledger: Ledger) -> frozenset[str]:
     """Return the ids of the commands that are trusted from now on.
 
     The candidates are the commands `trusted` so far, and those in the file of each scheduler's last
     start. A candidate only counts while a stored definition of the service has it. So a command
     loses its permission once it is removed from the file and no instance runs with it.
     """
-    from_starts = command_ids(*(start.definition for start in ledger.starts.values()))
+    from_starts = command_ids(*(start.definition for start in ledger.scheduler_starts.values()))
     candidates = trusted | from_starts
     if not candidates:
         return trusted  # This is the usual case, and needs no search of the definitions.

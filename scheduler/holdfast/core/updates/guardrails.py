@@ -8,8 +8,8 @@ policy requires two zones, `count: 2` is refused until one of the first two inst
 
 from collections.abc import Iterable, Iterator
 
-from holdfast.core.placement.guardrails import spreads
-from holdfast.core.records.index import values_at
+from holdfast.core.placement.guardrails import required_spreads
+from holdfast.core.records.index import placement_values
 from holdfast.core.records.reservations import Reservation
 from holdfast.core.records.stored_service import StoredService
 from holdfast.inputs.problems import Problem
@@ -44,7 +44,7 @@ def _refusals_of_pod(
     # An instance that is not placed yet will get an agent that adds to the spread.
     unplaced = spec.count - len(staying_reservations)
 
-    for rule, field, required in spreads(guardrails, spec):
+    for rule, field, required in required_spreads(guardrails, spec):
         before = _count_distinct(all_reservations, field)
         after = _count_distinct(staying_reservations, field) + unplaced
         loses_spread = after < required and after < before
@@ -62,5 +62,5 @@ def _count_distinct(reservations: Iterable[Reservation], field: str) -> int:
     """Return how many different values the agents have in the field, which is hostname or zone."""
     values: set[str] = set()
     for reservation in reservations:
-        values.update(values_at(reservation, field))
+        values.update(placement_values(reservation, field))
     return len(values)

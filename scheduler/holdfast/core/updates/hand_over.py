@@ -13,17 +13,17 @@ repair.
 import shlex
 from collections.abc import Iterator
 
-from holdfast.core.instances.pod_plans import LEAVE
+from holdfast.core.instances.pod_plans import DECOMMISSION_PLAN
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.stored_service import Records
-from holdfast.core.records.task_records import NEVER_STARTED, Task
+from holdfast.core.records.stored_service import InstanceRecords
+from holdfast.core.records.task_records import NEVER_STARTED_STATES, Task
 from holdfast.inputs.problems import Kind, Problem
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import KEEP
 from holdfast.service.model import ServiceSpec
 
 
-def refused_returns(records: Records, new: ServiceSpec) -> Iterator[Problem]:
+def hand_over_refusals(records: InstanceRecords, new: ServiceSpec) -> Iterator[Problem]:
     """Yield a problem for each instance that `new` takes back during or after its hand-over."""
     for pod, tasks in _instances_taken_back(records, new):
         running = [task for task in tasks if not task.dead]
@@ -47,12 +47,12 @@ def refused_returns(records: Records, new: ServiceSpec) -> Iterator[Problem]:
         yield Problem(0, f"pods.{pod.type}.count", why)
 
 
-def takes_back(records: Records, new: ServiceSpec) -> bool:
+def takes_back_leaving_instance(records: InstanceRecords, new: ServiceSpec) -> bool:
     """Return whether `new` asks again for an instance that has begun to hand its data over."""
     return any(_instances_taken_back(records, new))
 
 
-def hand_over_warnings(records: Records, new: ServiceSpec) -> Iterator[Problem]:
+def hand_over_warnings(records: InstanceRecords, new: ServiceSpec) -> Iterator[Problem]:
     """Yield a warning for each instance that `new` takes back after a failed hand-over.
 
     This assumes that `hand_over_refusals` has not refused the update.
@@ -67,7 +67,9 @@ def hand_over_warnings(records: Records, new: ServiceSpec) -> Iterator[Problem]:
         yield Problem(0, f"pods.{pod.type}.count", text, kind=Kind.WARNING)
 
 
-def _instances_taken_back(records: Records, new: ServiceSpec) -> Iterator[tuple[Pod, list[Task]]]:
+def _instances_taken_back(
+    records: InstanceRecords, new: ServiceSpec
+) -> Iterator[tuple[Pod, list[Task]]]:
     """Yield each leaving instance that `new` asks for again, if its hand-over has begun.
 
     Each instance comes with the tasks of its hand-over.
@@ -85,21 +87,25 @@ def _instances_taken_back(records: Records, new: ServiceSpec) -> Iterator[tuple[
                 yield pod, tasks
 
 
-def _hand_over_tasks(records: Records, pod: Pod) -> list[Task]:
+def _hand_over_tasks(records: InstanceRecords, pod: Pod) -> list[Task]:
     """Return the one-off tasks that the plan `decommission` has started, the latest last."""
     tasks = []
     for task in pod.tasks:
-        # `Task.run` names the plan that has launched the task. A paused task only sleeps.
-        has_begun = task.run == LEAVE and task.state not in NEVER_STARTED and not task.paused
+        # `Task.plan_run` names the plan that has launched the task. A paused task only sleeps.
+        has_begun = (
+            task.plan_run == DECOMMISSION_PLAN
+            and task.state not in NEVER_STARTED_STATES
+            and not task.paused
+        )
         if has_begun and records.configs[task.config_id].pod(pod.type).ends(task.name):
             tasks.append(task)
-    return sorted(tasks, key=lambda task: task.launched)
+    return sorted(tasks, key=lambda task: task.launched_at)
 
 
 def _is_cancellable(service: ServiceSpec, pod_type: str) -> bool:
     """Return whether `decommission` has phases for the pod type, and all are `cancellable`."""
     phases = []
     for plan in service.plans:
-        if plan.name == LEAVE:
+        if plan.name == DECOMMISSION_PLAN:
             phases += [phase for phase in plan.phases if phase.pod == pod_type]
     return bool(phases) and all(phase.cancellable for phase in phases)

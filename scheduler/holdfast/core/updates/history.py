@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from holdfast.core.effects import Write
 from holdfast.core.records.load import Stored, read_folder
-from holdfast.core.records.revisions import REVISION, REVISIONS, Revision
+from holdfast.core.records.revisions import REVISION_CODEC, REVISIONS_FOLDER, Revision
 from holdfast.service.recipe import Recipe, Undone, pack, unpack, unpack_undone
 from holdfast.service.settings.present import PresentSettings
 
@@ -22,35 +22,35 @@ MOST_BYTES = 1_000_000
 """The limit for all recipes together. One recipe may take half, so the previous revision always
 stays. A larger recipe is not stored."""
 
-INSTALL = "install"
+CAUSE_INSTALL = "install"
 """The cause of the first revision of a new service."""
 
-UPDATE = "update"
+CAUSE_UPDATE = "update"
 """The cause of a revision that an operator's command has made."""
 
-START = "scheduler start"
+CAUSE_SCHEDULER_START = "scheduler start"
 """The cause of a revision that a scheduler has made by starting with a changed svc.yml."""
 
-FOUND = "found running"
+CAUSE_FOUND_RUNNING = "found running"
 """The cause of a definition that an earlier release or a rebuild has stored, at an unknown time."""
 
 _TIME_OF_NEXT_WRITE = 0.0
 """A placeholder in `Revision.at`, which `take_writes` replaces with the current time."""
 
 
-class History:
+class RevisionHistory:
     """The revisions of one service."""
 
     def __init__(self, stored: Stored) -> None:
         """Read the revisions from the service's records. Raise BadRecord if one is damaged."""
-        loaded = read_folder(stored, REVISIONS, REVISION.from_json).values()
+        loaded = read_folder(stored, REVISIONS_FOLDER, REVISION_CODEC.from_json).values()
         self.revisions = tuple(sorted(loaded, key=lambda revision: revision.number))
         """The revisions, the oldest first. The latest one has the current definition."""
         self._written = self.revisions
         """The revisions as they are in ZooKeeper."""
         self.undone: Undone | None = None
         """The old values that a scheduler's start has brought back with the latest revision."""
-        if self.revisions and self.revisions[-1].cause == START:
+        if self.revisions and self.revisions[-1].cause == CAUSE_SCHEDULER_START:
             self.undone = unpack_undone(self.revisions[-1].recipe)
 
     def ends_with(self, config_id: str) -> bool:
@@ -72,9 +72,9 @@ class History:
         number = self.revisions[-1].number + 1 if self.revisions else 1
         time = None if by is None else _TIME_OF_NEXT_WRITE
         self.revisions += (Revision(number, time, by or "", cause, config_id, recipe=""),)
-        self.amend(recipe)
+        self.set_latest_recipe(recipe)
 
-    def amend(self, recipe: Recipe) -> None:
+    def set_latest_recipe(self, recipe: Recipe) -> None:
         """Give the latest revision this recipe, and drop the oldest revisions beyond the limits.
 
         Apart from `add`, this is for a newer file that results in the same definition.
@@ -89,7 +89,7 @@ class History:
             kept = kept[1:]
         self.revisions = kept
 
-    def writes(self, now: float) -> Iterator[Write]:
+    def take_writes(self, now: float) -> Iterator[Write]:
         """Yield the writes and deletions that bring ZooKeeper up to date. Each is yielded once."""
         if self.revisions is self._written:
             return
@@ -101,6 +101,8 @@ class History:
         self._written = self.revisions
         for revision in self.revisions:
             if previous.pop(revision.number, None) != revision:
-                yield Write(f"{REVISIONS}{revision.number}", REVISION.to_json(revision))
+                yield Write(
+                    f"{REVISIONS_FOLDER}{revision.number}", REVISION_CODEC.to_json(revision)
+                )
         for dropped_number in previous:
-            yield Write(f"{REVISIONS}{dropped_number}", None)
+            yield Write(f"{REVISIONS_FOLDER}{dropped_number}", None)

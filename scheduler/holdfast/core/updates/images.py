@@ -6,10 +6,10 @@ policy asks for. An image that the service already uses keeps its pin. So a tag 
 restarts nothing, and the service can roll back while its registry is unavailable.
 """
 
-from holdfast.core.instances.unchecked_images import types_that_ran
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.instances.unchecked_images import types_with_proven_image
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.core.records.stored_service import StoredService
-from holdfast.core.updates.existing import existing
+from holdfast.core.updates.existing import existing_service
 from holdfast.inputs.problems import Problem
 from holdfast.service.changes import KEEP
 from holdfast.service.earlier_reading import with_earlier_reading
@@ -24,7 +24,7 @@ def earlier_definitions(records: StoredService) -> tuple[ServiceSpec, ...]:
 
     These are the current definition, and those that instances run with or last ran well with.
     """
-    return existing(records).earlier_definitions
+    return existing_service(records).earlier_definitions
 
 
 def pinned_definition(
@@ -39,7 +39,9 @@ def pinned_definition(
     definition = with_earlier_reading(start.definition, records.service)
     if all(pod.image is None for pod in definition.pods):
         return definition, ()
-    kept = kept_pins(definition, earlier_definitions(records), types_that_ran(records, definition))
+    kept = kept_pins(
+        definition, earlier_definitions(records), types_with_proven_image(records, definition)
+    )
     pins = {**start.images.pins, **kept}
     return with_pins(definition, pins), start.images.problems(kept)
 
@@ -54,10 +56,9 @@ def image_refusals(
     """
     if policy is None or not (policy.lost or policy.images.pin):
         return ()
-    types_with_proven_image = types_that_ran(records, definition)
+    proven_types = types_with_proven_image(records, definition)
     earlier_pins = [
-        kept_pins(definition, [earlier], types_with_proven_image)
-        for earlier in earlier_definitions(records)
+        kept_pins(definition, [earlier], proven_types) for earlier in earlier_definitions(records)
     ]
     problems = []
     for pod in definition.pods:

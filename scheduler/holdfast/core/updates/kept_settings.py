@@ -20,7 +20,7 @@ from holdfast.codec import OMIT_EMPTY, Codec
 from holdfast.core.effects import Write
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Record, Stored, read_record
-from holdfast.core.records.starts import SchedulerStart, same
+from holdfast.core.records.scheduler_starts import SchedulerStart, is_same_definition
 from holdfast.core.updates.undone import setting_assignments
 from holdfast.core.updates.update import unpinned_target_id
 from holdfast.releases import REQUIRES
@@ -95,7 +95,7 @@ class KeptSettings:
         self._target_is_own = False
         """Whether that target is the definition that this scheduler was started with."""
 
-    def present(self, held: bool = False) -> PresentSettings | None:
+    def target_settings(self, held: bool = False) -> PresentSettings | None:
         """Return the settings of the target, or None if they are unknown.
 
         Without a record, this scheduler's own settings count if the service runs this scheduler's
@@ -112,23 +112,25 @@ class KeptSettings:
             return self._from_history.get(ledger.target_id)
 
         if self._compared_target_id != ledger.target_id:
-            self._target_is_own = same(start.definition, ledger.service)
+            self._target_is_own = is_same_definition(start.definition, ledger.service)
             self._compared_target_id = ledger.target_id
         if self._target_is_own:
             return start.settings
-        stored_start = ledger.starts.get(start.scheduler)
+        stored_start = ledger.scheduler_starts.get(start.scheduler)
         if not held or stored_start is None:
             return None
         # The stored start lists the definitions that were made with other variables than its own.
         has_other_settings = unpinned_target_id(ledger) in stored_start.ordered
         return None if has_other_settings else start.settings
 
-    def ordered(self, settings: PresentSettings | None, definition_changed: bool) -> bool:
+    def on_update_by_command(
+        self, settings: PresentSettings | None, definition_changed: bool
+    ) -> bool:
         """Store the settings of an accepted `holdfast update start`.
 
         Return True if `-o` is in effect, and a value has changed or the old values are unknown.
         """
-        old_settings = self.present()
+        old_settings = self.target_settings()
         has_record = self._record_of(self._ledger.target_id) is not None
         is_kept = settings is not None and settings.keep
         if definition_changed or has_record or old_settings is None or is_kept:
@@ -137,7 +139,7 @@ class KeptSettings:
             return False
         return old_settings is None or bool(_differing_names(old_settings, settings))
 
-    def refusals(self, start: SchedulerStart) -> tuple[str, ...]:
+    def refusals_of_start(self, start: SchedulerStart) -> tuple[str, ...]:
         """Return a refusal if an update by this scheduler start would undo a value of `-o`.
 
         That is the case if the scheduler still has the value that `-o` has replaced. If the value
@@ -164,7 +166,7 @@ class KeptSettings:
             f" Start the scheduler with {values or 'the values that `holdfast settings` shows'}",
         )
 
-    def started(self, start: SchedulerStart, old_target_id: str) -> str:
+    def on_update_by_start(self, start: SchedulerStart, old_target_id: str) -> str:
         """Store the settings of a scheduler whose start has updated the service.
 
         Return a warning if they replace settings while `-o` is in effect. Otherwise return "".
@@ -183,7 +185,7 @@ class KeptSettings:
             f" start -o`. These change: {', '.join(names)}. `holdfast settings` shows their values"
         )
 
-    def writes(self) -> Iterator[Write]:
+    def take_writes(self) -> Iterator[Write]:
         """Yield the write or the deletion of the record, if the record has changed."""
         record = self._record
         if record is not self._written and record != self._written:

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from holdfast.core.plans.leader_last import has_fixed_order
-from holdfast.core.records.leading import leads
+from holdfast.core.records.leading import leadership_phrase
 from holdfast.core.view import View
 from holdfast.service.extra_model import EndpointSpec
 from holdfast.service.instance_names import type_of
@@ -30,7 +30,7 @@ def with_leaders_last(
     for leader, endpoints in _restarting_leaders(ordered, view, new).items():
         pod_type = type_of(leader)
         phases = new.updating_phases.get(pod_type, ())
-        comes_last = view.deployed is not None and not any(map(has_fixed_order, phases))
+        comes_last = view.deployed_config_id is not None and not any(map(has_fixed_order, phases))
 
         position = [preview.name for preview in ordered].index(leader)
         preview = ordered.pop(position)
@@ -48,7 +48,7 @@ def _restarting_leaders(
     restarting = {preview.name for preview in previews if preview.action in (RESTART, RESIZE)}
     leaders: dict[str, list[EndpointSpec]] = {}
     for endpoint in new.endpoints:
-        role = view.roles.get(endpoint.name)
+        role = view.endpoint_roles.get(endpoint.name)
         if role is None or endpoint.role is None or role.leader not in restarting:
             continue
         if type_of(role.leader) == endpoint.pod and new.pod(endpoint.pod).count > 1:
@@ -67,7 +67,7 @@ def _position_after_peers(previews: Sequence[InstancePreview], pod_type: str) ->
 
 
 def _describe_leader(endpoints: Sequence[EndpointSpec], comes_last: bool) -> str:
-    role = f"it {leads(', '.join(endpoint.name for endpoint in endpoints))}"
+    role = f"it {leadership_phrase(', '.join(endpoint.name for endpoint in endpoints))}"
     text = (
         f"last, because {role}" if comes_last else f"{role}, but the plan's `steps` set the order"
     )

@@ -9,11 +9,11 @@ indexes, whatever data these have.
 from collections.abc import Iterator, Mapping
 from typing import Protocol
 
-from holdfast.core.disruption.disruption_budget import MOST_NAMED
-from holdfast.core.instances.availability import is_recent
+from holdfast.core.disruption.disruption_budget import MAX_NAMED
+from holdfast.core.instances.availability import is_recently_restarted
 from holdfast.core.instances.copies import has_copy
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.step_status import any_plan_tasks, serves
+from holdfast.core.records.step_status import any_plan_tasks, is_instance_serving
 from holdfast.core.records.stored_service import StoredService
 from holdfast.core.records.triggers import TriggerRecord
 from holdfast.core.roles.status import RoleStatus
@@ -28,18 +28,18 @@ class RecordsWithTriggers(StoredService, Protocol):
     """The records of a service, either live (`Ledger`) or as a snapshot (`View`)."""
 
     @property
-    def triggers(self) -> Mapping[str, TriggerRecord]:
+    def trigger_records(self) -> Mapping[str, TriggerRecord]:
         """The state of each plan that starts automatically, by the name of the plan."""
 
 
-def risks(
+def data_risk_warnings(
     records: RecordsWithTriggers, new: ServiceSpec, roles: Mapping[str, RoleStatus]
 ) -> tuple[Problem, ...]:
     """Return the warnings about an update to the definition `new`.
 
     `roles` says for each endpoint which instance leads, that is, accepts the service's writes.
     """
-    was_deployed = records.deployed is not None
+    was_deployed = records.deployed_config_id is not None
     warnings = list(update_warnings(records.service, new, was_deployed))
     warnings += hand_over_warnings(records, new)
     old_counts = {spec.type: spec.count for spec in records.service.pods}
@@ -66,7 +66,7 @@ def _warn_of_pending_cleanup(records: RecordsWithTriggers, spec: PodSpec) -> Ite
     Until that run, the older instances keep outdated copies of the data that they gave away. After
     a scale-down they would serve these copies again.
     """
-    for plan_name, record in sorted(records.triggers.items()):
+    for plan_name, record in sorted(records.trigger_records.items()):
         covered_count = record.counts.get(spec.type)
         if covered_count is not None and _has_launched(records, spec.type, covered_count):
             yield (
@@ -103,7 +103,7 @@ def _warn_of_removed_last_copies(records: RecordsWithTriggers, spec: PodSpec) ->
     if serving and all(pod.index >= spec.count for pod in serving):
         names = sorted((pod.name for pod in serving), key=type_and_index)
         yield (
-            f"removes the ONLY instances that serve: {', '.join(names[:MOST_NAMED])}. Those that"
+            f"removes the ONLY instances that serve: {', '.join(names[:MAX_NAMED])}. Those that"
             " stay may lack their data. First repair them: `holdfast status` shows how"
         )
 
@@ -121,7 +121,7 @@ def _serves_its_copy(records: RecordsWithTriggers, pod: Pod) -> bool:
 
     An instance that has only just restarted does not count, because it may crash again.
     """
-    if not pod.tasks or not has_copy(pod) or is_recent(pod):
+    if not pod.tasks or not has_copy(pod) or is_recently_restarted(pod):
         return False
     spec = records.configs[pod.launched_with].pod(pod.type)
-    return serves(spec, pod, any_plan_tasks(records.service, pod.type, pod.index))
+    return is_instance_serving(spec, pod, any_plan_tasks(records.service, pod.type, pod.index))

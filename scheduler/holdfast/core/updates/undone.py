@@ -14,7 +14,7 @@ import shlex
 from collections.abc import Sequence
 
 from holdfast.core.records.revisions import Revision
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.service.changed_values import definition_values
 from holdfast.service.encode import with_all_keys
 from holdfast.service.model import ServiceSpec
@@ -25,7 +25,7 @@ _MAX_NAMED = 6
 """How many undone values the warning names."""
 
 
-def undone_by(
+def values_undone_by(
     start: SchedulerStart, previous_start: SchedulerStart | None, revisions: Sequence[Revision]
 ) -> Undone | None:
     """Return the values that the start has set back to an old state, or None if there are none.

@@ -15,20 +15,25 @@ A new definition arrives in one of two ways:
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
-from holdfast.core.adoption.orders import refused_update
-from holdfast.core.errors import Outcome
+from holdfast.core.adoption.commands import update_problems_during_adoption
+from holdfast.core.errors import CommandOutcome
 from holdfast.core.instances.availability import never_started
 from holdfast.core.offers.versioned_keys import keys_too_new
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.starts import SchedulerStart, StartMeaning, meaning, same
+from holdfast.core.records.scheduler_starts import (
+    SchedulerStart,
+    StartMeaning,
+    is_same_definition,
+    meaning_of_start,
+)
 from holdfast.core.records.stored_service import StoredService
-from holdfast.core.updates.existing import existing
+from holdfast.core.updates.existing import existing_service
 from holdfast.core.updates.guardrails import spread_refusals
-from holdfast.core.updates.hand_over import refused_returns, takes_back
+from holdfast.core.updates.hand_over import hand_over_refusals, takes_back_leaving_instance
 from holdfast.core.updates.images import image_refusals, pinned_definition
-from holdfast.core.updates.risks import risks
+from holdfast.core.updates.risks import data_risk_warnings
 from holdfast.inputs.problems import Problem
 from holdfast.mesos.versions import Version
 from holdfast.service.admission.admit import Source
@@ -46,7 +51,7 @@ _MAX_NAMED = 6
 # -- both ways ------------------------------------------------------------------------------------
 
 
-def update(
+def try_update(
     ledger: Ledger,
     definition: ServiceSpec,
     source: Source = Source.FILE,
@@ -72,12 +77,12 @@ def _update_problems(
     """Return the problems for which the definition is refused. The result is empty if it is not."""
     if _is_unchanged(records.service, definition):
         return ()
-    problems = existing(records).refusals(definition, source, policy)
+    problems = existing_service(records).refusals(definition, source, policy)
     if not problems:
         # An adoption from dcos-commons or Marathon that is under way forbids some changes.
-        problems = tuple(refused_update(records, definition))
+        problems = tuple(update_problems_during_adoption(records, definition))
     if not problems:
-        problems = tuple(refused_returns(records, definition))
+        problems = tuple(hand_over_refusals(records, definition))
     if policy.site is not None:
         problems += tuple(spread_refusals(records, definition, policy.site))
     return problems or image_refusals(records, definition, policy.site)
@@ -86,26 +91,26 @@ def _update_problems(
 def _is_unchanged(target: ServiceSpec, definition: ServiceSpec) -> bool:
     """Return whether both definitions say the same, including the digests of their images."""
     has_same_pins = [pod.pin for pod in target.pods] == [pod.pin for pod in definition.pods]
-    return has_same_pins and same(target, definition)
+    return has_same_pins and is_same_definition(target, definition)
 
 
 def _reset_backoff_of_refused_launches(ledger: Ledger) -> None:
     """Retry at once each instance whose tasks never started. The update may have fixed that."""
     # The ledger groups similar instances, so one sample of each group is enough to check.
     pods = []
-    for sample in ledger.kinds.samples():
+    for sample in ledger.kinds.one_of_each_kind():
         if never_started(sample):
-            pods += ledger.kinds.like(sample)
+            pods += ledger.kinds.all_of_same_kind(sample)
     for pod in pods:
-        tasks = tuple(replace(task, failures=0, not_before=0.0) for task in pod.tasks)
+        tasks = tuple(replace(task, failure_count=0, backoff_ends_at=0.0) for task in pod.tasks)
         ledger.put_pod(replace(pod, tasks=tasks))
 
 
 def _forget_refused_starts(ledger: Ledger) -> None:
     """Clear the errors of refused starts, because an accepted definition supersedes them."""
-    for start in list(ledger.starts.values()):
+    for start in list(ledger.scheduler_starts.values()):
         if start.refused:
-            ledger.put_start(replace(start, refused=()))
+            ledger.put_scheduler_start(replace(start, refused=()))
 
 
 def _as_messages(problems: Iterable[Problem]) -> tuple[str, ...]:
@@ -118,7 +123,7 @@ def unpinned_target_id(ledger: Ledger) -> str:
     return ledger.target_id if unpinned is ledger.service else config_id(unpinned)
 
 
-def named(old: ServiceSpec, new: ServiceSpec) -> str:
+def describe_differences(old: ServiceSpec, new: ServiceSpec) -> str:
     """Return a short list of what differs between the two definitions, for a message."""
     names = list(differences(old, with_earlier_reading(new, old)))
     more = f" and {len(names) - _MAX_NAMED} more" if len(names) > _MAX_NAMED else ""
@@ -129,10 +134,10 @@ def named(old: ServiceSpec, new: ServiceSpec) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class UpdateAnswer:
+class UpdateReply:
     """The reply to an operator's command to update."""
 
-    outcome: Outcome
+    outcome: CommandOutcome
     """DONE if the definition was accepted, and CONFLICT if it was refused."""
     text: str
     """The message for the operator."""
@@ -140,12 +145,12 @@ class UpdateAnswer:
     """Whether the service has another target now."""
 
 
-def ordered_update(
+def update_by_command(
     ledger: Ledger,
     definition: ServiceSpec,
     previewed_id: str | None,
     policy: Policy = DEFAULT_POLICY,
-) -> UpdateAnswer:
+) -> UpdateReply:
     """Carry out an operator's command to give the service this definition.
 
     `previewed_id` is the id of the target that the operator has compared the definition with, or
@@ -154,31 +159,34 @@ def ordered_update(
     old_target = ledger.service
     name = old_target.name
     if ledger.uninstalling is not None:
-        return UpdateAnswer(Outcome.CONFLICT, _uninstalling_message(ledger))
+        return UpdateReply(CommandOutcome.CONFLICT, _uninstalling_message(ledger))
     if previewed_id is not None and previewed_id != ledger.target_id:
         text = f"the definition of {name} has changed since you looked; nothing was changed"
-        return UpdateAnswer(
-            Outcome.CONFLICT, f"{text}. Check with `holdfast plan preview`, then repeat the command"
+        return UpdateReply(
+            CommandOutcome.CONFLICT,
+            f"{text}. Check with `holdfast plan preview`, then repeat the command",
         )
-    refusals = update(ledger, as_ordered(ledger, definition), Source.UPDATE, policy)
+    refusals = try_update(ledger, definition_for_command(ledger, definition), Source.UPDATE, policy)
     if refusals:
         why = "; ".join(refusals)
-        return UpdateAnswer(Outcome.CONFLICT, f"the update of {name} was refused: {why}")
+        return UpdateReply(CommandOutcome.CONFLICT, f"the update of {name} was refused: {why}")
     if ledger.service is old_target:
         text = f"{name} already has that definition; nothing was changed"
-        return UpdateAnswer(Outcome.DONE, f"{text}. `holdfast update status` shows the progress")
+        return UpdateReply(
+            CommandOutcome.DONE, f"{text}. `holdfast update status` shows the progress"
+        )
 
     # The operator may have edited a scheduler's file for this command. A later start of that
     # scheduler with the edited file must not count as a new request.
-    for start in list(ledger.starts.values()):
-        ledger.put_start(start.after_order(unpinned_target_id(ledger)))
-    text = f"{name} is being updated: {named(old_target, ledger.service)}"
-    if ledger.orders.get(DEPLOY, PlanOverrides(DEPLOY)).interrupted:
+    for start in list(ledger.scheduler_starts.values()):
+        ledger.put_scheduler_start(start.after_update_command(unpinned_target_id(ledger)))
+    text = f"{name} is being updated: {describe_differences(old_target, ledger.service)}"
+    if ledger.plan_overrides.get(DEPLOY, PlanOverrides(DEPLOY)).interrupted:
         text += ". Updates are paused. To begin, type `holdfast update resume`"
-    return UpdateAnswer(Outcome.DONE, text, changed=True)
+    return UpdateReply(CommandOutcome.DONE, text, changed=True)
 
 
-def as_ordered(records: StoredService, definition: ServiceSpec) -> ServiceSpec:
+def definition_for_command(records: StoredService, definition: ServiceSpec) -> ServiceSpec:
     """Return the definition of an operator's command as the service would get it.
 
     The region and the group role stay, because the scheduler's environment sets them. Stored values
@@ -189,7 +197,7 @@ def as_ordered(records: StoredService, definition: ServiceSpec) -> ServiceSpec:
     return replace(definition, region=target.region, group_role=target.group_role)
 
 
-def order_refused(
+def update_command_refusals(
     records: StoredService, definition: ServiceSpec, policy: Policy
 ) -> tuple[Problem, ...]:
     """Return why a command to update would be refused, for a preview. This changes nothing.
@@ -201,7 +209,7 @@ def order_refused(
     return _update_problems(records, definition, Source.UPDATE, policy)
 
 
-def new_keys_too_new(
+def added_keys_too_new_for_master(
     records: StoredService | None, definition: ServiceSpec, master: Version
 ) -> tuple[Problem, ...]:
     """Return a problem for each added key of svc.yml that needs a newer Mesos master.
@@ -210,7 +218,7 @@ def new_keys_too_new(
     """
     problems = keys_too_new(definition, master)
     if problems and records is not None:
-        return keys_too_new(definition, master, existing(records).earlier_definitions)
+        return keys_too_new(definition, master, existing_service(records).earlier_definitions)
     return problems
 
 
@@ -222,35 +230,37 @@ def _uninstalling_message(records: StoredService) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class StartResult:
+class SchedulerStartResult:
     """The result of a scheduler's start for the service."""
 
     text: str = ""
     """A line for the log, or "" if there is nothing to report."""
     warning: bool = False
     """Whether an operator should act on that line."""
-    outcome: Outcome | None = None
+    outcome: CommandOutcome | None = None
     """DONE or CONFLICT if the start has asked for an update. Otherwise None."""
     by: str = ""
     """The name of the scheduler that has asked for the update."""
 
 
-def take_start(
+def on_scheduler_start(
     ledger: Ledger,
     start: SchedulerStart,
     leads: bool,
     refusals: tuple[str, ...] = (),
     policy: Policy = DEFAULT_POLICY,
-) -> StartResult:
+) -> SchedulerStartResult:
     """Record the start of a scheduler, and update the service if the start asks for that.
 
     `leads` is True if the scheduler leads from now on, and False for a standby. `refusals` are the
     caller's own reasons to refuse an update.
     """
-    previous = ledger.starts.get(start.scheduler)
+    previous = ledger.scheduler_starts.get(start.scheduler)
     if not leads and previous is not None and start.since == previous.since:
-        return StartResult()  # This start of a standby has been handled already.
-    intent = meaning(start, previous or _assumed_previous_start(ledger, start), ledger.service)
+        return SchedulerStartResult()  # This start of a standby has been handled already.
+    intent = meaning_of_start(
+        start, previous or _assumed_previous_start(ledger, start), ledger.service
+    )
     if intent is StartMeaning.UPDATE:
         return update_by_start(ledger, start, refusals, policy)
 
@@ -259,7 +269,7 @@ def take_start(
         # task, so the new definition is held back until an operator asks for it.
         foreign_ids = _target_id_if_not_from(ledger, previous)
         previous = replace(start, held=True, ordered=foreign_ids)
-        ledger.put_start(previous)
+        ledger.put_scheduler_start(previous)
     elif intent is StartMeaning.REPEATED and previous is not None:
         # The scheduler has an old file. What is known about that file stays true.
         repeated = replace(
@@ -267,22 +277,24 @@ def take_start(
         )
         _store_if_changed(ledger, repeated, previous)
         if leads and previous.refused:
-            return StartResult(_refusal_message(ledger, start, previous.refused), warning=True)
+            return SchedulerStartResult(
+                _refusal_message(ledger, start, previous.refused), warning=True
+            )
     elif intent is StartMeaning.NOTHING and (leads or previous is not None):
         # The scheduler has the target. A standby that has never led gets no record.
         ids_from_commands = previous.ordered if previous is not None else ()
         _store_if_changed(ledger, replace(start, ordered=ids_from_commands), previous)
 
     if leads or intent in (StartMeaning.UNKNOWN, StartMeaning.UPGRADED):
-        warning = other_definition(ledger.service, previous, start)
+        warning = warning_of_other_definition(ledger.service, previous, start)
         if warning is not None:
-            return StartResult(warning, warning=True)
-    return StartResult()
+            return SchedulerStartResult(warning, warning=True)
+    return SchedulerStartResult()
 
 
 def update_by_start(
     ledger: Ledger, start: SchedulerStart, refusals: tuple[str, ...], policy: Policy
-) -> StartResult:
+) -> SchedulerStartResult:
     """Give the service the definition of the start, or store why that is refused.
 
     `refusals` are the caller's own reasons to refuse the update.
@@ -291,36 +303,42 @@ def update_by_start(
     refusals = refusals or start.refused or _as_messages(image_problems)
     # These need the old target, so they come before the update.
     name = ledger.service.name
-    changes = named(ledger.service, definition)
-    warnings = risks(ledger, definition, {})
+    changes = describe_differences(ledger.service, definition)
+    warnings = data_risk_warnings(ledger, definition, {})
     if not refusals:
-        refusals = update(ledger, definition, Source.FILE, policy)
-    ledger.put_start(replace(start, refused=refusals))
+        refusals = try_update(ledger, definition, Source.FILE, policy)
+    ledger.put_scheduler_start(replace(start, refused=refusals))
     if refusals:
         text = _refusal_message(ledger, start, refusals)
-        return StartResult(text, warning=True, outcome=Outcome.CONFLICT, by=start.scheduler)
+        return SchedulerStartResult(
+            text, warning=True, outcome=CommandOutcome.CONFLICT, by=start.scheduler
+        )
 
     text = f"{name} is being updated to the changed svc.yml of {start.scheduler}: {changes}"
     for problem in warnings:
         text += f". {problem.path} {problem.message}"
     if warnings:
         text += ". To pause it, type `holdfast update pause`"
-    return StartResult(text, warning=bool(warnings), outcome=Outcome.DONE, by=start.scheduler)
+    return SchedulerStartResult(
+        text, warning=bool(warnings), outcome=CommandOutcome.DONE, by=start.scheduler
+    )
 
 
-def is_due_again(ledger: Ledger, start: SchedulerStart) -> bool:
+def may_retry_refused_start(ledger: Ledger, start: SchedulerStart) -> bool:
     """Return whether a refused start may be tried again now.
 
     This is for a start that was refused because it asked again for instances that were handing
     their data over. It may be tried again when those instances are gone.
     """
-    stored = ledger.starts.get(start.scheduler)
+    stored = ledger.scheduler_starts.get(start.scheduler)
     if stored is None or not stored.refused or ledger.uninstalling is not None:
         return False
-    return not takes_back(ledger, stored.definition) and same(start.definition, stored.definition)
+    return not takes_back_leaving_instance(ledger, stored.definition) and is_same_definition(
+        start.definition, stored.definition
+    )
 
 
-def other_definition(
+def warning_of_other_definition(
     target: ServiceSpec, previous: SchedulerStart | None, start: SchedulerStart
 ) -> str | None:
     """Return a warning that the scheduler's definition is not the target, with the remedy.
@@ -329,9 +347,9 @@ def other_definition(
     same. Also return None if the definition was refused, because the deploy plan then shows why.
     """
     name = target.name
-    if same(start.definition, target) or (previous is not None and previous.refused):
+    if is_same_definition(start.definition, target) or (previous is not None and previous.refused):
         return None
-    changes = named(target, start.definition)
+    changes = describe_differences(target, start.definition)
     # `shipped` is NAME@DIGEST if the file is a ready-made service that comes with Holdfast.
     is_ready_made = bool(start.shipped)
     if is_ready_made and previous and (previous.held or previous.shipped != start.shipped):
@@ -362,7 +380,7 @@ def _assumed_previous_start(ledger: Ledger, start: SchedulerStart) -> SchedulerS
     That release stored no starts. The first scheduler after it counts as the one that has led.
     """
     was_read_by_earlier_release = any(pod.read_by is not None for pod in ledger.service.pods)
-    if ledger.starts or not was_read_by_earlier_release:
+    if ledger.scheduler_starts or not was_read_by_earlier_release:
         return None
     return SchedulerStart(start.scheduler, ledger.service)
 
@@ -372,7 +390,7 @@ def _target_id_if_not_from(ledger: Ledger, previous: SchedulerStart | None) -> t
 
     Otherwise return an empty tuple. The result is for `SchedulerStart.ordered`.
     """
-    if previous is None or same(previous.definition, ledger.service):
+    if previous is None or is_same_definition(previous.definition, ledger.service):
         return ()
     target_id = unpinned_target_id(ledger)
     if previous.held and target_id not in previous.ordered:
@@ -385,7 +403,7 @@ def _store_if_changed(
 ) -> None:
     """Store the start, unless it differs from the previous start only in its time."""
     if previous is None or replace(start, since=previous.since) != previous:
-        ledger.put_start(start)
+        ledger.put_scheduler_start(start)
 
 
 def _refusal_message(ledger: Ledger, start: SchedulerStart, refusals: tuple[str, ...]) -> str:

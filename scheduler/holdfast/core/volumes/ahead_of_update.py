@@ -8,13 +8,13 @@ reaches it.
 
 from collections.abc import Callable, Iterable, Iterator
 
-from holdfast.core.instances.activity import obstacle
+from holdfast.core.instances.activity import why_blocked
 from holdfast.core.instances.activity_table import Activity
 from holdfast.core.instances.availability import fails_to_start
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.sizes import OrderedSize, size_key
-from holdfast.core.volumes.grow import have_grown
+from holdfast.core.records.sizes import SizeRequest, size_key
+from holdfast.core.volumes.grow import restart_to_grow
 
 
 def grow_ahead_of_update(
@@ -22,23 +22,23 @@ def grow_ahead_of_update(
 ) -> Iterator[str]:
     """Request the new sizes for the instances that need them early. Yield a log line for each.
 
-    `down` are the names of the instances that do not serve. `update_waits` takes such a name, and
-    returns whether other instances keep the update from reaching that instance.
+    `down` are the names of the instances that do not serve. `is_update_blocked_by_others` takes
+    such a name, and returns whether other instances keep the update from reaching that instance.
     """
     for name in sorted(down):
         pod = ledger.pods.get(name)
-        is_in_definition = ledger.rank(name) is not None
+        is_in_definition = ledger.position_if_wanted(name) is not None
         if pod is None or not is_in_definition or not fails_to_start(ledger, pod, now):
             continue
         new_sizes = _larger_sizes(ledger, pod)
         if not new_sizes or not update_waits(name):
             continue
-        if obstacle(ledger, Activity.GROWTH_RULE, name, stalled=True):
+        if why_blocked(ledger, Activity.GROWTH_RULE, name, instance_fails=True):
             continue  # another operation, such as a move, is working on the instance
         ledger.put_sizes(
-            {size_key(name, path): OrderedSize(mb, now) for path, mb in new_sizes.items()}
+            {size_key(name, path): SizeRequest(mb, now) for path, mb in new_sizes.items()}
         )
-        have_grown(ledger, pod)
+        restart_to_grow(ledger, pod)
         for path, size_mb in new_sizes.items():
             yield f"{name} fails, so its volume {path} grows to {size_mb} MB ahead of the update"
 
@@ -48,7 +48,7 @@ def _larger_sizes(ledger: Ledger, pod: Pod) -> dict[str, int]:
     in_definition = {volume.path: volume.size_mb for volume in ledger.service.pod(pod.type).volumes}
     larger = {}
     for volume in pod.local_volumes:
-        present_mb = max(volume.size_mb, ledger.ordered_size(pod.name, volume.path))
+        present_mb = max(volume.size_mb, ledger.requested_size(pod.name, volume.path))
         if volume.can_grow and in_definition.get(volume.path, 0) > present_mb:
             larger[volume.path] = in_definition[volume.path]
     return larger

@@ -15,13 +15,13 @@ The public functions return the reply to the operator, and raise CommandRefused.
 from collections.abc import Mapping
 
 from holdfast.core.errors import Conflict, NotFound
-from holdfast.core.placement.owner import POD, RESOURCE_ID
+from holdfast.core.placement.owner import POD_LABEL, RESOURCE_ID
+from holdfast.core.records.external_writers import unreachable_writers
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired
-from holdfast.core.records.writers import unreachable_writers
-from holdfast.core.replicated import orders as replicated
-from holdfast.core.replicated.copies import is_target
+from holdfast.core.replicated import commands as replicated
+from holdfast.core.replicated.move_copies import is_target_of_move
 from holdfast.core.volumes.quarantined import Quarantined
 
 
@@ -39,12 +39,12 @@ def destroy_volume(
     if "@" in volume_id and replicated.is_replicated(ledger, volume_id):
         return replicated.destroy_snapshot(ledger, volume_id, now)
     _refuse_in_use(ledger, volume_id)
-    move = copying_to(ledger, volume_id)
+    move = move_copying_to(ledger, volume_id)
     if move is not None:
         return _destroy_move_target(ledger, move, volume_id, owner)
     if not replicated.is_replicated(ledger, volume_id):
         return _destroy_local(ledger, volume_id, owner, quarantined, now)
-    volume, framework = replicated.to_destroy(ledger, volume_id, now)
+    volume, framework = replicated.check_destruction(ledger, volume_id, now)
     _require_owner(ledger, volume_id, owner, framework, f"framework {framework} (by its claim)")
     return replicated.destroy(ledger, volume)
 
@@ -72,11 +72,11 @@ def _is_held_by_executor(pod: Pod, volume_id: str) -> bool:
     return any(disk.get("persistence", {}).get("id") == volume_id for disk in disks)
 
 
-def copying_to(ledger: Ledger, volume_id: str) -> Move | None:
+def move_copying_to(ledger: Ledger, volume_id: str) -> Move | None:
     """Return the move that copies an instance's data into this volume, or None."""
     image = ledger.replicated.volumes.get(volume_id)
     if image is not None:
-        return ledger.moves[image.pod] if is_target(ledger, image) else None
+        return ledger.moves[image.pod] if is_target_of_move(ledger, image) else None
     for move in ledger.moves.values():
         if move.target is not None and any(
             volume.id == volume_id for volume in move.target.volumes
@@ -94,8 +94,13 @@ def _destroy_move_target(ledger: Ledger, move: Move, volume_id: str, owner: str 
     """
     name = move.pod
     target_ids = [volume.id for volume in move.target.volumes] if move.target else []
-    if name in ledger.observed.doubted and target_ids and not move.copies and owner is None:
-        del ledger.observed.doubted[name]
+    if (
+        name in ledger.observed.doubted_moves
+        and target_ids
+        and not move.wants_target
+        and owner is None
+    ):
+        del ledger.observed.doubted_moves[name]
         return f"the half copy of {name}, volume {', '.join(target_ids)}, will be destroyed"
     raise Conflict(
         f"{name} is being copied to volume {volume_id}. Nothing was changed. To remove the half"
@@ -128,7 +133,7 @@ def _destroy_local(
     _require_owner(ledger, volume_id, owner, other_owner, f"{other_owner} (by its labels)")
 
     # If the command is repeated, remember where a DESTROY was sent already.
-    previous = ledger.intents.get(volume_id)
+    previous = ledger.destroy_intents.get(volume_id)
     sent_to = previous.sent_to if previous else None
     ledger.put_intent(DestroyIntent(volume_id, now, other_owner, sent_to))
     whose = f", which belongs to {other_owner}," if other_owner else ""
@@ -175,14 +180,14 @@ def forget_volume(
         ledger.give_up((item.labels[RESOURCE_ID],))
         return (
             f"{target} was forgotten, but not destroyed: it stays quarantined on {item.hostname},"
-            f" and {item.labels.get(POD, 'its pod instance')} starts without it"
+            f" and {item.labels.get(POD_LABEL, 'its pod instance')} starts without it"
         )
 
     retired = _find_retired(ledger, target)
     _require_no_task(ledger, retired)
     ledger.drop_retired(retired.id)
     for volume in retired.reservation.volumes:
-        if volume.id in ledger.intents:
+        if volume.id in ledger.destroy_intents:
             ledger.drop_intent(volume.id)
     return (
         f"what {retired.pod} left on {retired.reservation.hostname} was forgotten, but not"
@@ -231,7 +236,8 @@ def _require_no_task(ledger: Ledger, retired: Retired) -> None:
     for writer in unreachable_writers(ledger, name):
         if writer.retired == retired.id:
             raise Conflict(
-                f"{name}: {writer.words(name)}. Nothing was changed. Make sure that it has stopped,"
+                f"{name}: {writer.describe(name)}. Nothing was changed. Make sure that it has"
+                " stopped,"
                 f" type `holdfast pod restart {name} --confirm {name}:stopped`, then repeat the"
                 " command",
             )

@@ -10,7 +10,7 @@ from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol, Self
 
-from holdfast.core.placement.owner import SERVICE
+from holdfast.core.placement.owner import SERVICE_LABEL
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.reservations import Reservation
 from holdfast.mesos.messages import Resource
@@ -86,17 +86,17 @@ class Duplicate:
     time that Holdfast adopts it from another scheduler."""
 
     @property
-    def where(self) -> str:
+    def host_label(self) -> str:
         """The name of the host that offers the duplicate, for messages."""
         return self.host.label(self.recorded)
 
     @property
-    def recorded_where(self) -> str:
+    def recorded_host_label(self) -> str:
         """The name of the recorded host, for messages."""
         return self.recorded.label(self.host)
 
     @property
-    def what(self) -> str:
+    def description(self) -> str:
         """A description of the duplicated volumes or reservation, for messages."""
         if not self.volumes:
             return f"the reservation of {self.pod}"
@@ -106,14 +106,14 @@ class Duplicate:
     def has_old_labels(self) -> bool:
         """Whether a volume has labels from before the instance was last adopted."""
         volumes = self.volumes.values()
-        return self.has_other_ids or any(SERVICE not in volume.labels for volume in volumes)
+        return self.has_other_ids or any(SERVICE_LABEL not in volume.labels for volume in volumes)
 
     @property
     def is_worth_trying(self) -> bool:
         """Whether the instance could start on the duplicate, as far as the scheduler knows."""
         return not (self.had_wrong_data or self.has_old_labels)
 
-    def is_of(self, reservation: Reservation | None) -> bool:
+    def duplicates_part_of(self, reservation: Reservation | None) -> bool:
         """Return whether this duplicates a part of that reservation."""
         if reservation is None:
             return False
@@ -125,7 +125,7 @@ class Duplicate:
 
         An instance with replicated volumes does not: its data is in Ceph, so any agent will do.
         """
-        return not pod.data_outlives_agent and self.is_of(pod.reservation)
+        return not pod.data_outlives_agent and self.duplicates_part_of(pod.reservation)
 
     def may_be_the_original(self, pods: Mapping[str, Pod]) -> bool:
         """Return whether the recorded host has the wrong data for one of these volumes.
@@ -143,7 +143,7 @@ def advice_on_duplicates(
     """Return for each instance whose volumes another host offers how to use those volumes.
 
     The scheduler never replaces such an instance with empty volumes by itself, and an operator who
-    wants to replace it is shown this advice first. Duplicates in `to_destroy` are left out.
+    wants to replace it is shown this advice first. Duplicates in `check_destruction` are left out.
     """
     advice: dict[str, list[str]] = {}
     for duplicate in sorted(duplicates, key=lambda duplicate: duplicate.id):
@@ -152,8 +152,9 @@ def advice_on_duplicates(
             continue
         if duplicate.volumes and duplicate.may_replace_agent_of(pod):
             advice.setdefault(pod.name, []).append(
-                f"Host {duplicate.where} offers the volumes of {pod.name} as {duplicate.id}. If it"
-                f" is {duplicate.recorded_where} under a new name or address, or has its disk,"
+                f"Host {duplicate.host_label} offers the volumes of {pod.name} as"
+                f" {duplicate.id}. If it"
+                f" is {duplicate.recorded_host_label} under a new name or address, or has its disk,"
                 f" `holdfast volumes restore {duplicate.id}` keeps the data"
             )
     return {name: ". ".join(sentences) for name, sentences in advice.items()}

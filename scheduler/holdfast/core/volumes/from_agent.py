@@ -13,36 +13,36 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
-from holdfast.core.disruption.cordon import closed
-from holdfast.core.disruption.stop_rules import Rule
+from holdfast.core.disruption.cordon import maintenance_refusal
+from holdfast.core.disruption.stop_rules import StopRule
 from holdfast.core.errors import CommandRefused, Conflict
 from holdfast.core.instances.activity import activities
-from holdfast.core.instances.activity_table import NEW_DATA
-from holdfast.core.instances.after_replace import owe_restarts
+from holdfast.core.instances.activity_table import NEW_DATA_ACTIVITIES
+from holdfast.core.instances.after_replace import mark_dependents_for_restart
 from holdfast.core.instances.ownership import was_never_adopted
 from holdfast.core.instances.replace import (
-    REPLACE,
+    REPLACE_HOOK,
+    describe_kept_replicated,
+    describe_kept_volumes,
     origin_of,
-    predecessor,
-    replicated_are_kept,
-    what_is_kept,
+    predecessor_after,
 )
-from holdfast.core.orders import RestoreVolume
+from holdfast.core.operator_commands import RestoreVolume
 from holdfast.core.placement.constraints import Refusal, first_refusal
-from holdfast.core.placement.evaluate import has_volumes, lacking
-from holdfast.core.placement.guardrails import forbidden_location, forbidden_reservation
+from holdfast.core.placement.evaluate import are_all_volumes_offered, take_room_to_grow
+from holdfast.core.placement.guardrails import location_breach, reservation_breach
 from holdfast.core.placement.owner import ExecutorShare
-from holdfast.core.placement.pool import AgentPool, pools
-from holdfast.core.records.causes import STARTS_EMPTY, VACANT, Cause, CauseCode
+from holdfast.core.placement.pool import AgentPool, group_into_pools
+from holdfast.core.records.causes import REPLACEMENT_CODES, VACANT, Cause, CauseCode
+from holdfast.core.records.external_writers import may_write
+from holdfast.core.records.first_time_work import skip_first_time_work_if_used
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired
-from holdfast.core.records.preparation import unless_new
 from holdfast.core.records.reservations import Reservation
 from holdfast.core.records.task_records import Task
-from holdfast.core.records.writers import may_write
-from holdfast.core.replicated.supply import settle_found
-from holdfast.core.volumes.give_back import Former, MayStop
+from holdfast.core.replicated.supply import retire_found_volumes
+from holdfast.core.volumes.give_back import FormerData, MayStop
 from holdfast.mesos.messages import Offer, TaskState
 
 RESTORING = Cause(CauseCode.VOLUME_RESTORED, "its instance was replaced, and is restored")
@@ -69,7 +69,7 @@ class _OfferWait:
     """The resource that the agent did not have enough of for the instance, if any."""
 
 
-class FromAgent:
+class LocalVolumeKeeper:
     """The part of `volumes restore` for local volumes. It implements `Keeper` of give_back.py."""
 
     def __init__(
@@ -90,19 +90,19 @@ class FromAgent:
         self._waits: dict[str, _OfferWait] = {}
         """By the id of the retired record."""
 
-    def agents(self) -> set[str]:
+    def awaited_agents(self) -> set[str]:
         """Return the ids of the agents whose offers a waiting command will need again soon."""
         retired = self._ledger.retired
         return {retired[id_].reservation.agent_id for id_ in self._waits if id_ in retired}
 
-    def find(self, target: str, now: float) -> Former | None:
+    def find(self, target: str, now: float) -> FormerData | None:
         """Return the retired reservation that has the volume with the id `target`, or None."""
         for retired in self._ledger.retired.values():
             if any(volume.id == target for volume in retired.reservation.volumes):
                 return self._former(retired)
         return None
 
-    def left_together(self, former: Former) -> list[Former]:
+    def left_together(self, former: FormerData) -> list[FormerData]:
         """Return the reservations that were retired as one group with this one, if any."""
         group = self._ledger.retired[former.id].group
         if group is None:
@@ -111,25 +111,25 @@ class FromAgent:
             self._former(retired)
             for retired in self._ledger.retired.values()
             # An instance has a rank if svc.yml still asks for it.
-            if retired.group == group and self._ledger.rank(retired.pod) is not None
+            if retired.group == group and self._ledger.position_if_wanted(retired.pod) is not None
         ]
 
-    def _former(self, retired: Retired) -> Former:
+    def _former(self, retired: Retired) -> FormerData:
         """Describe a retired reservation for the checks that both kinds of volume share."""
-        return Former(
+        return FormerData(
             retired.pod,
             retired.id,
             retired.reservation.volumes,
             how=f"return to agent {retired.reservation.hostname}, where the volume is",
-            breach=forbidden_reservation(self._ledger.guardrails, retired.reservation),
+            breach=reservation_breach(self._ledger.guardrails, retired.reservation),
             is_half_copy=retired.reason.code is CauseCode.HALF_COPY,
-            is_half_restored=is_half_restored(retired.former),
+            is_half_restored=is_half_restored(retired.former_record),
         )
 
     # -- the checks before anything changes -------------------------------------------------------
 
     def is_ready(
-        self, command: RestoreVolume, returning: Sequence[Former], may_stop: MayStop, now: float
+        self, command: RestoreVolume, returning: Sequence[FormerData], may_stop: MayStop, now: float
     ) -> bool:
         """Return True once the volumes have been offered and the instances may stop.
 
@@ -140,7 +140,7 @@ class FromAgent:
             self._require_allowed_host(retired, returns_alone=len(records) == 1)
         # Refuse early by all rules but the service's disruption check, which runs only once the
         # volumes have been offered.
-        may_stop({Rule.CHECK})
+        may_stop({StopRule.CHECK})
         try:
             if not self._are_all_offered(records, now):
                 self._request_all_offers(now)
@@ -157,10 +157,12 @@ class FromAgent:
 
         A group is not checked against the placement rules, because its other instances move too.
         """
-        if was_never_adopted(retired.former):  # the volumes have another scheduler's labels
-            raise Conflict(what_is_kept(self._ledger, retired.former, retired.reason))
-        spec = self._ledger.service.pod(retired.former.type)
-        refusal = closed(self._ledger, retired.reservation.hostname)
+        if was_never_adopted(retired.former_record):  # the volumes have another scheduler's labels
+            raise Conflict(
+                describe_kept_volumes(self._ledger, retired.former_record, retired.reason)
+            )
+        spec = self._ledger.service.pod(retired.former_record.type)
+        refusal = maintenance_refusal(self._ledger, retired.reservation.hostname)
         if refusal is None and returns_alone:
             peers = self._ledger.index.peers_of(retired.pod, spec.type)
             refusal = first_refusal(spec.placement, retired.reservation, peers)
@@ -171,7 +173,7 @@ class FromAgent:
         """Return whether each reservation that needs an offer has had one. Raises Conflict."""
         pods = self._ledger.pods
         vacated = [pods[retired.pod].reservation for retired in records if retired.pod in pods]
-        agents = pools(self._offers()).values()
+        agents = group_into_pools(self._offers()).values()
         # A list, so that every reservation is compared with the present offers.
         results = [
             self._is_offered(retired, vacated, agents, now)
@@ -208,8 +210,10 @@ class FromAgent:
         """
         wait = self._waits.setdefault(retired.id, _OfferWait(now))
         for agent in agents:
-            if has_volumes(retired.reservation, agent.seen(retired.reservation)):
-                if breach := forbidden_location(self._ledger.guardrails, agent.region):
+            if are_all_volumes_offered(
+                retired.reservation, agent.offered_parts(retired.reservation)
+            ):
+                if breach := location_breach(self._ledger.guardrails, agent.region):
                     raise self._former(retired).refusal(breach)
                 wait.offered_at = now
                 wait.agent = agent
@@ -246,18 +250,18 @@ class FromAgent:
         The resources of the retired and of the `vacated` reservations count as free.
         """
         reservation = retired.reservation
-        free = agent.free(reservation.pre_reserved_role)
-        free.give_back(agent.seen(reservation))
+        free = agent.copy_of_free(reservation.pre_reserved_role)
+        free.add_as_unreserved(agent.offered_parts(reservation))
         for other in vacated:
             if other is not None and other.hostname == agent.hostname:
-                free.give_back(other.settled().certain)
+                free.add_as_unreserved(other.with_all_existing().surely_existing)
         only_volumes = replace(reservation, cpus=0.0, memory_mb=0.0, gpus=0.0, ports=())
-        spec = self._ledger.service.pod(retired.former.type)
-        return lacking(self._executor, spec, only_volumes, free)
+        spec = self._ledger.service.pod(retired.former_record.type)
+        return take_room_to_grow(self._executor, spec, only_volumes, free)
 
     # -- the change of the records ----------------------------------------------------------------
 
-    def give_back(self, former: Former, reason: Cause | None, now: float) -> str:
+    def give_back(self, former: FormerData, reason: Cause | None, now: float) -> str:
         """Exchange the instance's record with the retired one, and return the reply.
 
         `reason` is given if the instance returns in a group, and is stored with what it leaves.
@@ -271,7 +275,9 @@ class FromAgent:
         restored = Cause(CauseCode.VOLUME_RESTORED, f"restored {volume_ids} in its place")
         undoes_move = retired.reason.code is CauseCode.MOVED
         # While a replacement or the restore of a backup is under way, the volumes have no data yet.
-        had_data = present_reservation is not None and not activities(ledger, name, NEW_DATA)
+        had_data = present_reservation is not None and not activities(
+            ledger, name, NEW_DATA_ACTIVITIES
+        )
 
         remarks = []
         if present is not None and present_reservation is not None:
@@ -280,22 +286,24 @@ class FromAgent:
             why = reason or Cause(code, restored.text)
             ledger.put_retired(Retired(self._new_id(), present, why, now))
             if undoes_move:
-                remarks.append(gives_up(retired, present_reservation))
-            remarks.append(what_is_kept(ledger, present, why))
+                remarks.append(describe_lost_writes(retired, present_reservation))
+            remarks.append(describe_kept_volumes(ledger, present, why))
         else:
             self._correct_last_retirement(retired, restored)
         is_explained = present_reservation is not None and not undoes_move
-        if present is not None and present.replicated and not is_explained:
-            remarks.append(replicated_are_kept(present, ledger.replicas))
+        if present is not None and present.replicated_volume_ids and not is_explained:
+            remarks.append(describe_kept_replicated(present, ledger.replicas))
 
         returned = self._returned_record(retired, present, wait.agent if wait else None, now)
         ledger.put_pod(returned, reason or restored)
         for volume in retired.reservation.volumes:
             # Replicated volumes that were found for this path no longer compete for the instance.
-            settle_found(ledger, name, volume.path)
+            retire_found_volumes(ledger, name, volume.path)
         ledger.drop_retired(retired.id)
-        if had_data and returned.replaced is None and reason is None and not undoes_move:
-            owe_restarts(ledger, returned)  # its peers know the instance at another address
+        if had_data and returned.predecessor is None and reason is None and not undoes_move:
+            mark_dependents_for_restart(
+                ledger, returned
+            )  # its peers know the instance at another address
 
         host = retired.reservation.hostname
         reply = f"{name} starts on volume {volume_ids} when agent {host} offers it"
@@ -312,7 +320,7 @@ class FromAgent:
             if retired.pod == returning.pod and retired.reason.code is not CauseCode.HALF_COPY
         )
         newest = max(candidates, key=lambda retired: retired.at)
-        if newest.id != returning.id and newest.reason.code in STARTS_EMPTY:
+        if newest.id != returning.id and newest.reason.code in REPLACEMENT_CODES:
             reason = Cause(restored.code, f"{newest.reason.text}; {restored.text}")
             self._ledger.put_retired(replace(newest, reason=reason))
 
@@ -320,26 +328,32 @@ class FromAgent:
         self, retired: Retired, present: Pod | None, agent: AgentPool | None, now: float
     ) -> Pod:
         """Return the instance's new record. `agent` has offered the volumes, if any has."""
-        if may_write(self._ledger, retired.former):
+        if may_write(self._ledger, retired.former_record):
             # A task of that record may still write to an external volume. An offer under another
             # agent id does not prove that it has stopped.
             agent = None
-        pod = unless_new(self._ledger, revived(retired, agent, now))
+        pod = skip_first_time_work_if_used(self._ledger, revived(retired, agent, now))
         if present is None:
             return pod
 
-        successor = predecessor(present)
-        has_never_run = pod.hook and pod.deployed is None and pod.replaced is None
+        successor = predecessor_after(present)
+        has_never_run = (
+            pod.pending_hook and pod.deployed_config_id is None and pod.predecessor is None
+        )
         if successor is not None and has_never_run:
             # The instance left these volumes before a task had run on them. So it starts as the
             # replacement of what has run since, but no backup is restored over its volumes.
-            pod = replace(pod, hook=REPLACE, replaced=replace(successor, source=None))
+            pod = replace(
+                pod, pending_hook=REPLACE_HOOK, predecessor=replace(successor, source=None)
+            )
         if retired.reason.code is CauseCode.MOVED and present.reservation is not None:
-            pod = replace(pod, moved=origin_of(present))  # the address that its peers know
+            pod = replace(
+                pod, address_before_move=origin_of(present)
+            )  # the address that its peers know
         return pod
 
 
-def gives_up(retired: Retired, present: Reservation) -> str:
+def describe_lost_writes(retired: Retired, present: Reservation) -> str:
     """Return a sentence on the writes that are lost if an instance returns to before its move."""
     moved_at = datetime.fromtimestamp(retired.at, UTC)
     return (
@@ -356,7 +370,7 @@ def revived(retired: Retired, agent: AgentPool | None, now: float) -> Pod:
     The timer for an automatic replacement starts again at `now`.
     """
     reservation = retired.reservation
-    existing_volumes = reservation.certain.volumes
+    existing_volumes = reservation.surely_existing.volumes
     if agent is not None:
         existing_volumes = frozenset(volume.id for volume in reservation.volumes)
         reservation = replace(
@@ -364,18 +378,18 @@ def revived(retired: Retired, agent: AgentPool | None, now: float) -> Pod:
         )
     tasks = tuple(_revived_task(task, agent is not None, now) for task in retired.tasks)
     return replace(
-        retired.former,
-        reservation=reservation.bare(existing_volumes),
+        retired.former_record,
+        reservation=reservation.with_only_volumes_existing(existing_volumes),
         tasks=tasks,
-        restart=None,
+        pending_restart=None,
         replace_at=None,
     )
 
 
 def _revived_task(task: Task, volumes_were_offered: bool, now: float) -> Task:
-    task = replace(task, since=now, failures=0, not_before=0.0)
+    task = replace(task, since=now, failure_count=0, backoff_ends_at=0.0)
     if volumes_were_offered and task.state is not TaskState.FINISHED:
         return replace(task, state=TaskState.GONE, ready=False, message=VACANT)
     if task.live:  # the scheduler has been killing it since it was retired, and must continue
-        return replace(task, stopping=RESTORING)
+        return replace(task, stop_cause=RESTORING)
     return task

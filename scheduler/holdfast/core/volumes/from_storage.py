@@ -14,30 +14,35 @@ from dataclasses import replace
 
 from holdfast.agent.ceph.rules.requests import Source
 from holdfast.core.errors import Conflict
-from holdfast.core.instances.new_volumes import keep_sizes
-from holdfast.core.instances.replace import CREATE, has_served, origin_of
-from holdfast.core.orders import RestoreVolume
-from holdfast.core.records.causes import STARTS_EMPTY, Cause, CauseCode
+from holdfast.core.instances.new_volumes import store_inherited_sizes
+from holdfast.core.instances.replace import CREATE_HOOK, has_served, origin_of
+from holdfast.core.operator_commands import RestoreVolume
+from holdfast.core.records.causes import REPLACEMENT_CODES, Cause, CauseCode
+from holdfast.core.records.first_time_work import for_start_on_data
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired
-from holdfast.core.records.preparation import on_data
-from holdfast.core.records.replicated import Left, ReplicatedVolume
+from holdfast.core.records.replicated import ReplicatedVolume, VolumeRetirement
 from holdfast.core.records.step_status import planned_tasks
-from holdfast.core.replicated.changes import spec_of
-from holdfast.core.replicated.copies import is_half_copy
-from holdfast.core.replicated.foreign import later_than
-from holdfast.core.replicated.guardrails import forbidden_return
-from holdfast.core.replicated.orders import (
+from holdfast.core.replicated.changes import spec_of_volume
+from holdfast.core.replicated.commands import (
     is_replicated,
     record_of,
     require_room,
     require_snapshot,
-    usable_image,
+    require_usable_image,
 )
-from holdfast.core.replicated.returning import returning_with, staying
+from holdfast.core.replicated.foreign_volumes import newer_foreign_volume_id
+from holdfast.core.replicated.guardrails import volume_return_breach
+from holdfast.core.replicated.move_copies import is_half_copy
+from holdfast.core.replicated.returning import ids_of_staying_volumes, volumes_returning_with
 from holdfast.core.replicated.runner import StorageRunner
-from holdfast.core.replicated.supply import OLDER, new_volume, settle_found, volume_at
-from holdfast.core.volumes.give_back import Former, MayStop, may_run
+from holdfast.core.replicated.supply import (
+    HAS_OLDER_DATA,
+    retire_found_volumes,
+    store_new_volume,
+    volume_at,
+)
+from holdfast.core.volumes.give_back import FormerData, MayStop, may_run
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import ReplicatedVolumeSpec
 
@@ -50,7 +55,7 @@ REMEMBER_COMMAND_SECONDS = 3600.0
 _UNCHANGED = "Nothing was changed"
 
 
-class FromStorage:
+class ReplicatedVolumeKeeper:
     """The part of `volumes restore` for replicated volumes. Implements `Keeper` of give_back.py."""
 
     def __init__(self, ledger: Ledger, storage: StorageRunner, new_id: Callable[[], str]) -> None:
@@ -61,7 +66,7 @@ class FromStorage:
         self._first_attempts: dict[str, float] = {}
         """By command id: when it was first tried. The core repeats a command that must wait."""
 
-    def find(self, target: str, now: float) -> Former | None:
+    def find(self, target: str, now: float) -> FormerData | None:
         """Return the retired volume or the snapshot that `target` names, or None."""
         if not is_replicated(self._ledger, target):
             return None
@@ -69,25 +74,25 @@ class FromStorage:
         volume = record_of(self._ledger, volume_id, now)
         return self._former(volume, target) if volume.left or is_snapshot else None
 
-    def left_together(self, former: Former) -> list[Former]:
+    def left_together(self, former: FormerData) -> list[FormerData]:
         """Return the volumes that were retired as one group with this one, if any."""
         volume = self._ledger.replicated.volumes.get(former.id)
         if volume is None or not volume.group:
             return []
         return [
             self._former(member, member.id)
-            for member in self._ledger.replicas.left_with(volume).values()
+            for member in self._ledger.replicas.retired_together_with(volume).values()
             # An instance has a rank if svc.yml still asks for it.
-            if self._ledger.rank(member.pod) is not None
+            if self._ledger.position_if_wanted(member.pod) is not None
         ]
 
-    def _former(self, volume: ReplicatedVolume, target: str) -> Former:
+    def _former(self, volume: ReplicatedVolume, target: str) -> FormerData:
         """Describe the data for the checks that both kinds of volume share."""
         _, is_snapshot, snapshot = target.partition("@")
         # The other volumes that the instance had at that time return with the named one.
-        volumes = returning_with(self._ledger.replicas, volume, snapshot)
-        breaches = (forbidden_return(self._ledger, returning) for returning in volumes)
-        return Former(
+        volumes = volumes_returning_with(self._ledger.replicas, volume, snapshot)
+        breaches = (volume_return_breach(self._ledger, returning) for returning in volumes)
+        return FormerData(
             volume.pod,
             target,
             volumes,
@@ -98,7 +103,7 @@ class FromStorage:
         )
 
     def is_ready(
-        self, command: RestoreVolume, returning: Sequence[Former], may_stop: MayStop, now: float
+        self, command: RestoreVolume, returning: Sequence[FormerData], may_stop: MayStop, now: float
     ) -> bool:
         """Return True once the storage has the data and the instances may stop.
 
@@ -114,7 +119,9 @@ class FromStorage:
             _require_in_storage(ledger, former.id, now)
         snapshot = command.target.partition("@")[2]
         if snapshot and not command.force:
-            _require_room_for_copies(ledger, returning_with(ledger.replicas, volume, snapshot))
+            _require_room_for_copies(
+                ledger, volumes_returning_with(ledger.replicas, volume, snapshot)
+            )
         may_stop(())
         return True
 
@@ -131,7 +138,7 @@ class FromStorage:
             if now - time < REMEMBER_COMMAND_SECONDS
         }
         first_attempt = self._first_attempts.setdefault(command.id, now)
-        if self._storage.has_answered(storage, first_attempt):
+        if self._storage.ensure_listed_since(storage, first_attempt):
             return True
         if now - first_attempt < STORAGE_TIMEOUT_SECONDS:
             return False
@@ -144,7 +151,7 @@ class FromStorage:
             f" was changed. Repeat the command{or_force}"
         )
 
-    def give_back(self, former: Former, reason: Cause | None, now: float) -> str:
+    def give_back(self, former: FormerData, reason: Cause | None, now: float) -> str:
         """Give the instance the retired volumes or copies of the snapshot, and return the reply.
 
         `reason` is given if the instance returns in a group, and is stored with what it leaves.
@@ -157,8 +164,10 @@ class FromStorage:
         # `left` says which one-off tasks and hooks have already run on the data.
         left = volume.left
         if left is not None and left.done is None and not volume.used:
-            left = replace(left, done={}, hook=CREATE)  # the volume was found empty, so none has
-        returning = returning_with(ledger.replicas, volume, snapshot)
+            left = replace(
+                left, done={}, hook=CREATE_HOOK
+            )  # the volume was found empty, so none has
+        returning = volumes_returning_with(ledger.replicas, volume, snapshot)
         warnings = _warnings(ledger, volume, snapshot)
         if is_snapshot:
             left = left or _work_done_so_far(ledger, volume, now)
@@ -177,7 +186,7 @@ class FromStorage:
         for new in returning:
             ledger.replicated.put(replace(new, left=None))
             # Other volumes that were found for this path no longer compete for the instance.
-            settle_found(ledger, new.pod, new.path)
+            retire_found_volumes(ledger, new.pod, new.path)
 
         if is_snapshot:
             sources = [f"{new.source.volume_id}@{snapshot}" for new in returning if new.source]
@@ -195,7 +204,7 @@ def _require_in_storage(ledger: Ledger, target: str, now: float) -> ReplicatedVo
     """
     volume_id, is_snapshot, snapshot = target.partition("@")
     volume = record_of(ledger, volume_id, now)
-    usable_image(ledger, volume)  # raises if the image is missing or cannot be used
+    require_usable_image(ledger, volume)  # raises if the image is missing or cannot be used
     _require_spec(ledger, volume)
     if is_snapshot:
         if len(_local_volume_ids(ledger, volume.pod)) > 1:
@@ -209,7 +218,7 @@ def _require_in_storage(ledger: Ledger, target: str, now: float) -> ReplicatedVo
 
 def _require_spec(ledger: Ledger, volume: ReplicatedVolume) -> ReplicatedVolumeSpec:
     """Return the volume's entry in svc.yml. Raises Conflict if there is none."""
-    spec = spec_of(ledger.service, replace(volume, left=None))
+    spec = spec_of_volume(ledger.service, replace(volume, left=None))
     if spec is None:
         raise Conflict(
             f"svc.yml does not ask for {volume.pod} with a volume {volume.path}."
@@ -225,7 +234,7 @@ def _require_room_for_copies(ledger: Ledger, sources: Sequence[ReplicatedVolume]
     )
     used_mb = 0.0
     for source in sources:
-        measurement = ledger.observed.used.get(source.id)
+        measurement = ledger.observed.volume_use.get(source.id)
         used_mb += measurement.used if measurement else source.size_mb  # in doubt it is full
     pod_spec = ledger.service.pod(type_of(sources[0].pod))
     require_room(ledger, replace(pod_spec, replicated_volumes=specs), int(used_mb))
@@ -243,19 +252,21 @@ def _copy_of(
     """Return the record of a new volume that will be filled from the volume's snapshot."""
     spec = replace(_require_spec(ledger, volume), storage=volume.storage)
     pod = ledger.pods.get(volume.pod)
-    if pod is not None and pod.replicated:
-        keep_sizes(ledger, pod)  # the copy must be as large as the volume has grown
+    if pod is not None and pod.replicated_volume_ids:
+        store_inherited_sizes(ledger, pod)  # the copy must be as large as the volume has grown
     source = Source(ledger.service.name, volume.id, snapshot)
-    return new_volume(ledger, volume.pod, spec, new_id, now, source)
+    return store_new_volume(ledger, volume.pod, spec, new_id, now, source)
 
 
-def _work_done_so_far(ledger: Ledger, volume: ReplicatedVolume, now: float) -> Left:
+def _work_done_so_far(ledger: Ledger, volume: ReplicatedVolume, now: float) -> VolumeRetirement:
     """Return the one-off tasks that count as done on a snapshot of a volume in use.
 
     A snapshot does not record them, so all that the instance has finished by now count.
     """
     pod = ledger.pods[volume.pod]
-    return Left(OLDER, now, {**pod.spared, **ledger.configs.finished(pod)})
+    return VolumeRetirement(
+        HAS_OLDER_DATA, now, {**pod.tasks_counted_as_done, **ledger.configs.finished_tasks(pod)}
+    )
 
 
 def _correct_last_retirement(ledger: Ledger, name: str, target: str, now: float) -> None:
@@ -270,7 +281,7 @@ def _correct_last_retirement(ledger: Ledger, name: str, target: str, now: float)
     ]
     newest = max((left.at or now for _, left in retired), default=now)
     for volume, left in retired:
-        if (left.at or now) == newest and left.reason.code in STARTS_EMPTY:
+        if (left.at or now) == newest and left.reason.code in REPLACEMENT_CODES:
             text = f"{left.reason.text}; restored {target} in its place"
             reason = Cause(CauseCode.VOLUME_RESTORED, text)
             ledger.replicated.put(replace(volume, left=replace(left, reason=reason)))
@@ -281,7 +292,7 @@ def _put_instance_on(
     name: str,
     new_ids: list[str],
     displaced_ids: list[str],
-    left: Left | None,
+    left: VolumeRetirement | None,
     cause: Cause,
     new_id: Callable[[], str],
     now: float,
@@ -291,29 +302,37 @@ def _put_instance_on(
     The present reservation is retired, which stops the tasks. Any agent may start them again.
     `left` says which one-off tasks have run on the new volumes, and which hook has yet to run.
     """
-    previous = ledger.pods.get(name) or Pod(*type_and_index(name), hook=CREATE)
+    previous = ledger.pods.get(name) or Pod(*type_and_index(name), pending_hook=CREATE_HOOK)
     if previous.reservation is not None:
         ledger.put_retired(Retired(new_id(), replace(previous, replace_at=None), cause, now))
 
     volumes = ledger.replicated.volumes
-    kept_ids = [id_ for id_ in previous.replicated if id_ in volumes and id_ not in displaced_ids]
+    kept_ids = [
+        id_ for id_ in previous.replicated_volume_ids if id_ in volumes and id_ not in displaced_ids
+    ]
     if left is not None and any(volumes[id_].used for id_ in kept_ids):
         # The instance keeps a volume with data. No task or hook may prepare that volume again.
         done = None
         if left.done is not None:
-            done = {**previous.spared, **ledger.configs.finished(previous), **left.done}
-        left = replace(left, done=done, hook=left.hook if previous.hook else None)
+            done = {
+                **previous.tasks_counted_as_done,
+                **ledger.configs.finished_tasks(previous),
+                **left.done,
+            }
+        left = replace(left, done=done, hook=left.hook if previous.pending_hook else None)
 
-    peers_know_its_address = previous.deployed is not None or has_served(previous)
+    peers_know_its_address = previous.deployed_config_id is not None or has_served(previous)
     changes_address = previous.reservation is not None and peers_know_its_address
     pod = Pod(
         previous.type,
         previous.index,
-        deployed=previous.deployed,
-        moved=origin_of(previous) if changes_address else previous.moved,
-        replicated=(*kept_ids, *new_ids),
+        deployed_config_id=previous.deployed_config_id,
+        address_before_move=origin_of(previous)
+        if changes_address
+        else previous.address_before_move,
+        replicated_volume_ids=(*kept_ids, *new_ids),
     )
-    ledger.put_pod(on_data(ledger, pod, left), leaves=cause)
+    ledger.put_pod(for_start_on_data(ledger, pod, left), retire_reason=cause)
 
 
 # -- further sentences of the reply; each function returns "" if it has nothing to say ------------
@@ -323,11 +342,11 @@ def _warnings(ledger: Ledger, volume: ReplicatedVolume, snapshot: str) -> str:
     """Warn if the volume is not the newest, is not encrypted, or returns without the others."""
     replicas = ledger.replicas
     text = ""
-    if newer_id := later_than(replicas, volume.id):
+    if newer_id := newer_foreign_volume_id(replicas, volume.id):
         text += f". WARNING: it is OLDER than volume {newer_id}"
     if volume.encryption is None and ledger.service.encryption_of(type_of(volume.pod), volume.path):
         text += ". WARNING: it is NOT encrypted, although svc.yml asks for that"
-    for id_ in staying(replicas, volume, snapshot):
+    for id_ in ids_of_staying_volumes(replicas, volume, snapshot):
         path = replicas.volumes[id_].path
         text += f". Its volume {path} ({id_}) is NOT returned, and stays in use"
     return text
@@ -336,7 +355,7 @@ def _warnings(ledger: Ledger, volume: ReplicatedVolume, snapshot: str) -> str:
 def _describe_skipped_tasks(ledger: Ledger, pod: Pod) -> str:
     """Name the one-off tasks that count as done, although the snapshot may be older than they."""
     planned = planned_tasks(ledger.service, pod.type, pod.index)
-    names = ", ".join(task for task in planned if task in pod.spared)
+    names = ", ".join(task for task in planned if task in pod.tasks_counted_as_done)
     if not names:
         return ""
     return (
@@ -347,7 +366,7 @@ def _describe_skipped_tasks(ledger: Ledger, pod: Pod) -> str:
 
 def _describe_displaced(ledger: Ledger, replicated_ids: list[str], local_ids: list[str]) -> str:
     """Say what becomes of the volumes that the instance has just left."""
-    never_created = ledger.replicas.lacking(replicated_ids)
+    never_created = ledger.replicas.with_missing_image(replicated_ids)
     ids = [id_ for id_ in replicated_ids if id_ not in never_created] or local_ids
     if not ids:
         return ""

@@ -13,31 +13,31 @@ from collections.abc import Callable, Collection, Container, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
-from holdfast.core.disruption.stop_rules import FORCE_SKIPS, Action, Rule
+from holdfast.core.disruption.stop_rules import FORCE_SKIPS, StopAction, StopRule
 from holdfast.core.errors import Conflict, NotFound
-from holdfast.core.instances.encryption import missing_key
+from holdfast.core.instances.encryption import why_key_missing
 from holdfast.core.instances.replace import replace_pod
 from holdfast.core.instances.volumes import AnyVolume
-from holdfast.core.orders import RestoreVolume
+from holdfast.core.operator_commands import RestoreVolume
 from holdfast.core.records.causes import Cause, CauseCode
-from holdfast.core.records.groups import why_too_few
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.unrecorded import WAY_BACK
+from holdfast.core.records.restore_groups import why_group_cannot_return
+from holdfast.core.records.unrecorded import OUTDATED_RECORDS_ADVICE
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.policy.breach import Breach
 
 VOLUME_IS_KEPT = "Nothing was changed, and the volume is kept"
 
-PassGate = Callable[[Action, str, float, Container[Rule]], None]
+PassGate = Callable[[StopAction, str, float, Container[StopRule]], None]
 """Asks the *gate*, which decides whether an instance may stop, and raises CommandRefused if not.
 The arguments are the action, the instance's name, the time, and the gate's rules to skip."""
 
-MayStop = Callable[[Collection[Rule]], None]
+MayStop = Callable[[Collection[StopRule]], None]
 """Asks the gate in the same way for all instances that return. It takes the rules to skip."""
 
 
 @dataclass(frozen=True, slots=True)
-class Former:
+class FormerData:
     """The retired volumes, or the snapshot, to which one instance would return."""
 
     pod: str
@@ -62,24 +62,24 @@ class Former:
 class Keeper(Protocol):
     """The part of the command that depends on the kind of volume."""
 
-    def find(self, target: str, now: float) -> Former | None:
+    def find(self, target: str, now: float) -> FormerData | None:
         """Return the retired data that `target` names, or None if this keeper has none."""
 
-    def left_together(self, former: Former) -> list[Former]:
+    def left_together(self, former: FormerData) -> list[FormerData]:
         """Return the data of each instance of the same group that svc.yml still asks for.
 
         The list is empty if the instance left its data alone.
         """
 
     def is_ready(
-        self, command: RestoreVolume, returning: Sequence[Former], may_stop: MayStop, now: float
+        self, command: RestoreVolume, returning: Sequence[FormerData], may_stop: MayStop, now: float
     ) -> bool:
         """Return True once the data is known to exist and the instances may stop.
 
         Return False while that is being found out. Raises CommandRefused.
         """
 
-    def give_back(self, former: Former, reason: Cause | None, now: float) -> str:
+    def give_back(self, former: FormerData, reason: Cause | None, now: float) -> str:
         """Retire the instance's present volumes, give it the former ones, and return the reply.
 
         `reason` is stored with the newly retired volumes. It is given only for a group.
@@ -87,7 +87,7 @@ class Keeper(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class GiveBack:
+class RestoreVolumeHandler:
     """The handler of `volumes restore`."""
 
     ledger: Ledger
@@ -99,14 +99,14 @@ class GiveBack:
     """Is called with the name of each instance that has left its present agent. It returns a
     further sentence for the reply, on what the instance waits for, or ""."""
 
-    def order(self, command: RestoreVolume, now: float) -> str | None:
+    def carry_out(self, command: RestoreVolume, now: float) -> str | None:
         """Carry out the command, and return the reply. Raises CommandRefused.
 
         Return None while it is unknown whether the data still exists. The core then tries the
         command again in its next step.
         """
         keeper, named = self._find(command.target, now)
-        is_in_definition = self.ledger.rank(named.pod) is not None
+        is_in_definition = self.ledger.position_if_wanted(named.pod) is not None
         returns_alone = command.force or not is_in_definition
         returning = [named] if returns_alone else self._with_group(keeper, named)
         for former in returning:
@@ -114,10 +114,10 @@ class GiveBack:
             _require_in_definition(self.ledger, former.pod)
 
         # A group stops all at once, so the gate applies no `max-unavailable` to RESTORE_ALL.
-        action = Action.RESTORE if len(returning) == 1 else Action.RESTORE_ALL
+        action = StopAction.RESTORE if len(returning) == 1 else StopAction.RESTORE_ALL
         always_skipped = FORCE_SKIPS if command.force or not may_run(self.ledger, named.pod) else ()
 
-        def may_stop(skipped: Collection[Rule]) -> None:
+        def may_stop(skipped: Collection[StopRule]) -> None:
             for former in returning:
                 self.pass_gate(action, former.pod, now, {*always_skipped, *skipped})
 
@@ -129,7 +129,7 @@ class GiveBack:
             reply = self._give_back_group(keeper, returning, now)
         return reply + "".join(self.has_left(former.pod, now) for former in returning)
 
-    def _find(self, target: str, now: float) -> tuple[Keeper, Former]:
+    def _find(self, target: str, now: float) -> tuple[Keeper, FormerData]:
         """Return the retired data that `target` names, with its keeper. Raises CommandRefused."""
         for keeper in self.keepers:
             former = keeper.find(target, now)
@@ -140,20 +140,20 @@ class GiveBack:
                 raise Conflict(f"{name} already uses volume {target}; there is nothing to restore")
         raise NotFound(
             f"there is no retired volume {target}; `holdfast volumes list` shows all. Nothing was"
-            f" changed. A quarantined volume is unknown to the records: {WAY_BACK}",
+            f" changed. A quarantined volume is unknown to the records: {OUTDATED_RECORDS_ADVICE}",
         )
 
-    def _with_group(self, keeper: Keeper, named: Former) -> list[Former]:
+    def _with_group(self, keeper: Keeper, named: FormerData) -> list[FormerData]:
         """Return the named data with its group. Raises Conflict if too little of that is left."""
         spec = self.ledger.service.pod(type_of(named.pod))
         group = keeper.left_together(named)
         if not group:
             return [named]
-        if why := why_too_few(spec, {former.pod for former in group}, named.pod):
+        if why := why_group_cannot_return(spec, {former.pod for former in group}, named.pod):
             raise Conflict(f"{why}. {VOLUME_IS_KEPT}. Restore a backup instead")
         return group
 
-    def _give_back_group(self, keeper: Keeper, group: Sequence[Former], now: float) -> str:
+    def _give_back_group(self, keeper: Keeper, group: Sequence[FormerData], now: float) -> str:
         """Return a group to its data, and return the reply.
 
         The other instances of the pod type have newer data, so they start with empty volumes.
@@ -176,7 +176,7 @@ def may_run(ledger: Ledger, name: str) -> bool:
 
 def _require_in_definition(ledger: Ledger, name: str) -> None:
     """Raise Conflict if svc.yml does not ask for the instance, which would be stopped at once."""
-    if ledger.rank(name) is not None:
+    if ledger.position_if_wanted(name) is not None:
         return
     pod_type, index = type_and_index(name)
     spec = next((spec for spec in ledger.service.pods if spec.type == pod_type), None)
@@ -189,7 +189,7 @@ def _require_in_definition(ledger: Ledger, name: str) -> None:
     )
 
 
-def _require_usable(ledger: Ledger, former: Former) -> None:
+def _require_usable(ledger: Ledger, former: FormerData) -> None:
     """Raise Conflict if the data is incomplete, forbidden by the policy, or lacks its key."""
     name, ids = former.pod, [volume.id for volume in former.volumes]
     if former.is_half_copy:
@@ -197,7 +197,7 @@ def _require_usable(ledger: Ledger, former: Former) -> None:
             f"volume {ids[0]} was the target of a move of {name} that did not finish, so nothing"
             " can start on it. Nothing was changed"
         )
-    if marked := [id_ for id_ in ids if id_ in ledger.intents]:
+    if marked := [id_ for id_ in ids if id_ in ledger.destroy_intents]:
         raise Conflict(
             f"volume {', '.join(marked)} of {name} is marked for destruction, and {name} cannot"
             " run with a part of its data. Nothing was changed",
@@ -210,5 +210,5 @@ def _require_usable(ledger: Ledger, former: Former) -> None:
         )
     if former.breach:
         raise former.refusal(former.breach)
-    if for_key := missing_key(ledger.keys, former.volumes):
+    if for_key := why_key_missing(ledger.keys, former.volumes):
         raise former.refusal(f"it would wait {for_key}")

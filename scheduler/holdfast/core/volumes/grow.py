@@ -15,10 +15,10 @@ from holdfast.core.instances.activity_table import Activity
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.sizes import OrderedSize, order_of, size_key
-from holdfast.core.replicated import orders as replicated
-from holdfast.core.volumes.limit import require_disk
-from holdfast.core.volumes.named import Named, find_volumes, specs_of
+from holdfast.core.records.sizes import SizeRequest, size_key, size_request_for
+from holdfast.core.replicated import commands as replicated
+from holdfast.core.volumes.limit import require_within_disk_limit
+from holdfast.core.volumes.named import NamedVolumes, find_volumes, volume_specs_by_path
 from holdfast.mesos.scalars import scalar_text
 
 
@@ -29,11 +29,11 @@ def grow_volumes(ledger: Ledger, target: str, path: str, size_mb: int, now: floa
     Raises CommandRefused.
     """
     named = find_volumes(ledger, target, path)
-    require_disk(ledger, named, size_mb)
+    require_within_disk_limit(ledger, named, size_mb)
     return grow(ledger, named, size_mb, now)
 
 
-def grow(ledger: Ledger, named: Named, size_mb: int, now: float) -> str:
+def grow(ledger: Ledger, named: NamedVolumes, size_mb: int, now: float) -> str:
     """Store the requested size for the `named` volumes, and return the reply.
 
     If all of them have that size already, the command cancels an earlier, larger request instead.
@@ -41,22 +41,22 @@ def grow(ledger: Ledger, named: Named, size_mb: int, now: float) -> str:
     path, volumes = named.path, named.volumes
     too_small = {name: volume for name, volume in volumes.items() if volume.size_mb < size_mb}
     if volumes and not too_small:
-        return take_back(ledger, named, size_mb, now)
+        return cancel_pending_growth(ledger, named, size_mb, now)
 
     # A request for one instance hides that for its pod type, so remove the superseded ones.
     superseded = {
         size_key(name, path): None
         for name, volume in volumes.items()
-        if volume.grows_in_use or ledger.ordered_size(name, path) < size_mb
+        if volume.grows_in_use or ledger.requested_size(name, path) < size_mb
     }
-    ledger.put_sizes({**superseded, size_key(named.owner, path): OrderedSize(size_mb, now)})
+    ledger.put_sizes({**superseded, size_key(named.owner, path): SizeRequest(size_mb, now)})
 
     # A pod type that is being converted has both local and replicated volumes.
     sentences = []
     restarting = [name for name, volume in too_small.items() if not volume.grows_in_use]
     if restarting:
         for name in restarting:
-            have_grown(ledger, ledger.pods[name])
+            restart_to_grow(ledger, ledger.pods[name])
         sentences.append(
             f"volume {path} of {', '.join(restarting)} grows to {size_mb} MB with its data. Each"
             " instance restarts for that when its agent has the room, one after the other; those"
@@ -65,21 +65,21 @@ def grow(ledger: Ledger, named: Named, size_mb: int, now: float) -> str:
     else:
         # An instance with a local volume may have been waiting to restart for a larger size.
         for name in volumes:
-            stop_growing(ledger, name)
+            cancel_needless_resize_restart(ledger, name)
 
     storages = {name: volume.storage for name, volume in too_small.items() if volume.grows_in_use}
     if storages:
         sentences.append(
             f"volume {path} of {', '.join(storages)} grows to {size_mb} MB with its data, without a"
             " restart. That cannot be undone: a replicated volume never shrinks"
-            + replicated.lack_of_room(ledger, storages.values(), size_mb)
+            + replicated.free_space_warnings(ledger, storages.values(), size_mb)
         )
     if not sentences:  # no volume exists yet
         return f"volume {path} of {named.owner} will have at least {size_mb} MB"
     return ". The ".join(sentences)
 
 
-def take_back(ledger: Ledger, named: Named, size_mb: int, now: float) -> str:
+def cancel_pending_growth(ledger: Ledger, named: NamedVolumes, size_mb: int, now: float) -> str:
     """Lower the requests that are not carried out yet to `size_mb`, and return the reply.
 
     Without this, a size that was mistyped and fits no agent would wait for ever.
@@ -89,21 +89,21 @@ def take_back(ledger: Ledger, named: Named, size_mb: int, now: float) -> str:
     waiting = [
         name
         for name, volume in named.volumes.items()
-        if ledger.ordered_size(name, path) > volume.size_mb
+        if ledger.requested_size(name, path) > volume.size_mb
     ]
     if not waiting:
         raise Conflict(f"volume {path} of {owner} {_explain_no_change(ledger, named)}")
-    size = OrderedSize(size_mb, now)
+    size = SizeRequest(size_mb, now)
     ledger.put_sizes({size_key(name, path): size for name in (owner, *waiting)})
     for name in waiting:
-        stop_growing(ledger, name)
+        cancel_needless_resize_restart(ledger, name)
     return f"volume {path} of {', '.join(waiting)} no longer waits to grow"
 
 
-def _explain_no_change(ledger: Ledger, named: Named) -> str:
+def _explain_no_change(ledger: Ledger, named: NamedVolumes) -> str:
     """Return the end of the refusal: the volumes are large enough, or svc.yml makes them grow."""
     smallest_mb = min(volume.size_mb for volume in named.volumes.values())
-    spec = specs_of(ledger, named.owner).get(named.path)
+    spec = volume_specs_by_path(ledger, named.owner).get(named.path)
     all_grow_in_use = all(volume.grows_in_use for volume in named.volumes.values())
     if spec is not None and spec.size_mb > smallest_mb and all_grow_in_use:
         return (
@@ -113,22 +113,22 @@ def _explain_no_change(ledger: Ledger, named: Named) -> str:
     return f"has {scalar_text(smallest_mb)} MB already. Nothing was changed"
 
 
-def stop_growing(ledger: Ledger, name: str) -> None:
+def cancel_needless_resize_restart(ledger: Ledger, name: str) -> None:
     """Cancel the instance's pending restart for a resize, unless a volume still needs it."""
     if activities(ledger, name, [Activity.RESIZE]):
-        follow_sizes(ledger, ledger.pods[name])
+        update_resize_restart(ledger, ledger.pods[name])
 
 
-def have_grown(ledger: Ledger, pod: Pod) -> None:
+def restart_to_grow(ledger: Ledger, pod: Pod) -> None:
     """Schedule the restart in which the instance's local volumes grow.
 
     This also clears the crash backoff, because a full volume may be why the tasks have failed.
     """
-    tasks = tuple(replace(task, failures=0, not_before=0.0) for task in pod.tasks)
-    follow_sizes(ledger, replace(pod, tasks=tasks))
+    tasks = tuple(replace(task, failure_count=0, backoff_ends_at=0.0) for task in pod.tasks)
+    update_resize_restart(ledger, replace(pod, tasks=tasks))
 
 
-def follow_sizes(ledger: Ledger, pod: Pod) -> None:
+def update_resize_restart(ledger: Ledger, pod: Pod) -> None:
     """Store the instance, with a pending restart if a local volume lacks its requested size.
 
     Every start resizes the volumes. So an instance that is down, or has a pending restart for
@@ -137,14 +137,14 @@ def follow_sizes(ledger: Ledger, pod: Pod) -> None:
     """
     if not activities(ledger, pod.name, [Activity.OWED_RESTART]):
         is_down = all(task.dead for task in pod.tasks)
-        pod = replace(pod, restart=None if is_down else _resize_cause(ledger, pod))
+        pod = replace(pod, pending_restart=None if is_down else _resize_cause(ledger, pod))
     ledger.put_pod(pod)
 
 
 def _resize_cause(ledger: Ledger, pod: Pod) -> Cause | None:
     """Return the reason for a restart if a local volume must grow or shrink, otherwise None."""
     for volume in pod.local_volumes:
-        requested = order_of(ledger.sizes, pod.name, volume.path)
+        requested = size_request_for(ledger.sizes, pod.name, volume.path)
         if requested is None:
             continue
         if requested.size_mb > volume.size_mb:

@@ -8,11 +8,11 @@ destroyed.
 from collections.abc import Container, Iterable, Mapping
 from typing import NamedTuple
 
-from holdfast.core.placement.constraints import rule_of
+from holdfast.core.placement.constraints import rule_of_refusal
 from holdfast.core.records.causes import CauseCode
-from holdfast.core.records.contents import is_disposable
 from holdfast.core.records.pods import Retired
 from holdfast.core.records.reservations import Volume
+from holdfast.core.records.retired_contents import is_disposable
 
 
 class _Candidate(NamedTuple):
@@ -40,7 +40,7 @@ def how_to_make_room(
     """
     candidates = []
     for record in retired:
-        if rule_of(refusals.get(record.reservation.hostname, "")) != "disk":
+        if rule_of_refusal(refusals.get(record.reservation.hostname, "")) != "disk":
             continue
         volumes = [volume for volume in record.reservation.volumes if volume.id not in destroyed]
         if volumes:

@@ -2,14 +2,14 @@
 
 from holdfast.core.errors import Conflict
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.volumes.named import Named
+from holdfast.core.volumes.named import NamedVolumes
 from holdfast.core.volumes.taken import taken_disk
 from holdfast.service.instance_names import type_of
 from holdfast.service.policy.breach import Breach, Rule
 from holdfast.service.policy.limits import Taken, over_limits
 
 
-def require_disk(ledger: Ledger, named: Named, size_mb: int) -> None:
+def require_within_disk_limit(ledger: Ledger, named: NamedVolumes, size_mb: int) -> None:
     """Raise Conflict if growing the `named` volumes to that size would break the disk limit.
 
     A service that is over its limit already may still make a change that adds nothing.

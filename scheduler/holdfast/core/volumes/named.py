@@ -18,7 +18,7 @@ from holdfast.service.volume_kinds import as_local
 
 
 @dataclass(frozen=True, slots=True)
-class Named:
+class NamedVolumes:
     """The volumes that a command on sizes applies to."""
 
     owner: str
@@ -29,13 +29,13 @@ class Named:
     """The existing volumes at that path, by instance name. Empty if none was created yet."""
 
 
-def find_volumes(ledger: Ledger, target: str, path: str) -> Named:
+def find_volumes(ledger: Ledger, target: str, path: str) -> NamedVolumes:
     """Return the volumes that the operator means. Raises CommandRefused if they cannot be resized.
 
     `target` is the id of a volume, an instance or a pod type. `path` may be empty if the pod has
     only one volume.
     """
-    candidates = list(in_use(ledger, target))
+    candidates = list(resizable_volumes(ledger, target))
     owner = target
     if candidates:
         instance_name, volume = candidates[0]
@@ -44,7 +44,7 @@ def find_volumes(ledger: Ledger, target: str, path: str) -> Named:
     else:
         _require_instance_or_type(ledger, target)
 
-    specs = specs_of(ledger, owner)
+    specs = volume_specs_by_path(ledger, owner)
     if pod_spec := _pod_spec_of(ledger, owner):
         path = pod_spec.volume_named(path)
     replicated_paths = {volume.path for _, volume in candidates if volume.grows_in_use}
@@ -60,7 +60,7 @@ def find_volumes(ledger: Ledger, target: str, path: str) -> Named:
             " changed. To move to larger disks, set a larger `size` in svc.yml, update, and type"
             " `holdfast pod move` for each instance: its data is copied",
         )
-    return Named(owner, path, volumes)
+    return NamedVolumes(owner, path, volumes)
 
 
 def _require_instance_or_type(ledger: Ledger, target: str) -> None:
@@ -85,7 +85,7 @@ def _choose_path(owner: str, path: str, paths: set[str]) -> str:
     return path
 
 
-def specs_of(ledger: Ledger, owner: str) -> dict[str, VolumeSpec]:
+def volume_specs_by_path(ledger: Ledger, owner: str) -> dict[str, VolumeSpec]:
     """Return the volumes that svc.yml has for an instance or pod type, by their paths.
 
     Replicated volumes are described as local ones, which an instance still has until it is
@@ -103,14 +103,14 @@ def _pod_spec_of(ledger: Ledger, owner: str) -> PodSpec | None:
     return specs.get(owner if owner in specs else type_of(owner))
 
 
-def in_use(ledger: Ledger, target: str) -> Iterator[tuple[str, AnyVolume]]:
+def resizable_volumes(ledger: Ledger, target: str) -> Iterator[tuple[str, AnyVolume]]:
     """Yield the instance name and the volume for each volume in use that `target` names.
 
     An instance that svc.yml no longer asks for is being decommissioned, and will not restart. So
     its local volumes cannot be resized any more, and are left out.
     """
     for pod in sorted(ledger.pods.values(), key=lambda pod: pod.index):
-        is_in_definition = ledger.rank(pod.name) is not None
+        is_in_definition = ledger.position_if_wanted(pod.name) is not None
         for volume in volumes_of(ledger, pod):
             is_named = target in (volume.id, pod.name, pod.type)
             if is_named and (volume.grows_in_use or is_in_definition):

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from holdfast.agent.ceph.rules.state import OVERHEAD, OVERHEAD_MB
 from holdfast.core.disruption.disruption_budget import DownInstances
-from holdfast.core.instances.activity import obstacle
+from holdfast.core.instances.activity import why_blocked
 from holdfast.core.instances.activity_table import Activity
 from holdfast.core.instances.availability import fails_to_start
 from holdfast.core.instances.volumes import AnyVolume, volumes_of
@@ -23,10 +23,10 @@ from holdfast.core.outbox import Outbox
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.sizes import OrderedSize, order_of, size_key
+from holdfast.core.records.sizes import SizeRequest, size_key, size_request_for
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.volumes.ahead_of_update import grow_ahead_of_update
-from holdfast.core.volumes.grow import have_grown
+from holdfast.core.volumes.grow import restart_to_grow
 from holdfast.core.volumes.proposed import ProposedGrowth
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import GrowthRule
@@ -81,7 +81,7 @@ class GrowthRules:
     def step(self, now: float) -> None:
         """Apply the rules. During an update, also give failing instances its larger sizes early."""
         ledger = self._ledger
-        is_updating = ledger.deployed not in (None, ledger.target_id)
+        is_updating = ledger.deployed_config_id not in (None, ledger.target_id)
         if not (self._rules or is_updating) or now < self._next_check:
             return
         self._next_check = now + CHECK_SECONDS
@@ -110,10 +110,10 @@ class GrowthRules:
         """Store the requested size, and schedule a restart if the volume cannot grow in use."""
         pod = self._ledger.pods[growth.pod]
         self._ledger.put_sizes(
-            {size_key(growth.pod, growth.path): OrderedSize(growth.size_mb, now)}
+            {size_key(growth.pod, growth.path): SizeRequest(growth.size_mb, now)}
         )
         if not volume.grows_in_use:
-            have_grown(self._ledger, pod)
+            restart_to_grow(self._ledger, pod)
         self._outbox.log(f"{growth.why}. It grows to {growth.size_mb} MB, by the rule in svc.yml")
 
     def _due_volumes(self, now: float) -> Iterator[_DueGrowth]:
@@ -127,7 +127,7 @@ class GrowthRules:
                 if rule is None or not volume.can_grow:
                     continue
                 is_stalled = fails_to_start(self._ledger, pod, now)
-                if obstacle(self._ledger, Activity.GROWTH_RULE, name, stalled=is_stalled):
+                if why_blocked(self._ledger, Activity.GROWTH_RULE, name, instance_fails=is_stalled):
                     continue  # another operation, such as a move, is working on the instance
                 used = self._used_mb(pod, volume, now)
                 size = next_size(rule, volume.size_mb, used)
@@ -140,7 +140,7 @@ class GrowthRules:
 
         Without a measurement, a volume counts as full if a task has failed because it was full.
         """
-        measurement = self._ledger.observed.used.get(volume.id)
+        measurement = self._ledger.observed.volume_use.get(volume.id)
         if measurement is None:
             return volume.size_mb if _has_failed_for_full_volume(pod, volume) else 0.0
         if volume.has_own_file_system:
@@ -154,7 +154,7 @@ class GrowthRules:
 
         This includes the space that the file system needs for itself.
         """
-        last_request = order_of(self._ledger.sizes, pod.name, volume.path)
+        last_request = size_request_for(self._ledger.sizes, pod.name, volume.path)
         may_be_outdated = last_request and now - last_request.at < FILE_SYSTEM_LAG_SECONDS
         if not measurement.disk or may_be_outdated:
             return 0.0
@@ -167,12 +167,12 @@ class GrowthRules:
 
         A failing instance need not wait, because free space may be all that it lacks.
         """
-        last_request = order_of(self._ledger.sizes, pod.name, volume.path)
+        last_request = size_request_for(self._ledger.sizes, pod.name, volume.path)
         if last_request is None:
             return True
         if last_request.size_mb > volume.size_mb:  # it has yet to grow, or its agent had no space
             return now >= last_request.at + max(rule.wait, RETRY_SECONDS)
-        return now >= last_request.at + rule.wait or self._down.fails(pod.name)
+        return now >= last_request.at + rule.wait or self._down.is_not_serving(pod.name)
 
 
 def next_size(rule: GrowthRule, size_mb: float, used_mb: float) -> int | None:

@@ -10,13 +10,13 @@ again in each step, until `ledger.keys` shows that the key is gone from every pl
 from collections.abc import Mapping, Sequence
 
 from holdfast.core.effects import DropKey
-from holdfast.core.errors import Conflict, NotFound, NotYet
+from holdfast.core.errors import Conflict, NotFound, NotYetPossible
 from holdfast.core.instances.volumes import recorded_volumes
-from holdfast.core.records.encryption import Encryption, KeyState, encryption_in
+from holdfast.core.records.encryption import Encryption, KeyState, encryption_from_labels
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.replicated import shredding
-from holdfast.core.replicated.orders import is_replicated
-from holdfast.core.volumes.destroy import copying_to, destroy_volume
+from holdfast.core.replicated.commands import is_replicated
+from holdfast.core.volumes.destroy import destroy_volume, move_copying_to
 from holdfast.core.volumes.quarantined import Quarantined
 
 REMAINING_COPIES = (
@@ -48,18 +48,20 @@ def shred_volume(
     shredding.refuse_in_use(ledger, volume_id)
 
     # A volume that was made from a snapshot has a copy of its origin's key. All copies must go.
-    volume_ids = [volume_id, *shredding.with_same_key(ledger, volume_id)]
+    volume_ids = [volume_id, *shredding.other_ids_to_shred(ledger, volume_id)]
     if not key.shredded and not shredding.was_forgotten(ledger, volume_id):
         _mark_for_destruction(ledger, volume_id, owner, quarantined, now)
     keys = [ledger.keys.known[id_] for id_ in volume_ids]
     if not all(key.shredded for key in keys):
-        ledger.key_orders += [DropKey(id_, shred=True) for id_ in volume_ids]
+        ledger.key_effects += [DropKey(id_, shred=True) for id_ in volume_ids]
         return None
 
     _require_gone_from_all_places(ledger, volume_id, keys)
     places = " and ".join(("ZooKeeper", *ledger.keys.places))
     reply = f"the key of volume {volume_id} is destroyed in {places}. {REMAINING_COPIES}"
-    if volume_id in ledger.intents:  # the volume itself is marked for destruction, and still exists
+    if (
+        volume_id in ledger.destroy_intents
+    ):  # the volume itself is marked for destruction, and still exists
         reply += (
             ". The volume is destroyed when its agent offers it. If that never comes back, type"
             f" `holdfast volumes forget {volume_id}`"
@@ -76,7 +78,7 @@ def _mark_for_destruction(
 ) -> None:
     """Do what `volumes destroy` does, which also refuses a volume that is in use."""
     # `destroy_volume` could give up all volumes of a move's target, and not only this one.
-    if move := copying_to(ledger, volume_id):
+    if move := move_copying_to(ledger, volume_id):
         raise Conflict(
             f"volume {volume_id} is the target of a move of {move.pod}. Nothing was changed."
             f" Its key is destroyed with the half copy: `holdfast pod move {move.pod} --cancel`"
@@ -103,7 +105,7 @@ def _require_gone_from_all_places(ledger: Ledger, volume_id: str, keys: Sequence
         )
     if worst.copying:
         places = " and ".join(ledger.keys.places)
-        raise NotYet(
+        raise NotYetPossible(
             f"the key of volume {volume_id} is gone from ZooKeeper, and is still being removed from"
             f" {places}. Repeat the command to see when that is done",
             places,
@@ -114,7 +116,7 @@ def _refusal(
     ledger: Ledger, volume_id: str, key: KeyState | None, quarantined: Mapping[str, Quarantined]
 ) -> Conflict | NotFound:
     """Return the error for a volume whose key this service cannot destroy."""
-    encryptions = {id_: encryption_in(item.labels) for id_, item in quarantined.items()}
+    encryptions = {id_: encryption_from_labels(item.labels) for id_, item in quarantined.items()}
     encryptions |= {id_: volume.encryption for id_, volume in recorded_volumes(ledger).items()}
     encryption = encryptions.get(volume_id)
     if key is not None and key.service == ledger.service.name:

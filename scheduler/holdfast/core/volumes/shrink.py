@@ -14,14 +14,18 @@ from dataclasses import replace
 
 from holdfast.core.errors import Conflict
 from holdfast.core.instances.volumes import AnyVolume
-from holdfast.core.placement.difference import Json, sized
+from holdfast.core.placement.difference import Json, with_offered_size
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.reservations import Volume
-from holdfast.core.records.sizes import OrderedSize, size_key
-from holdfast.core.volumes.grow import follow_sizes, stop_growing, take_back
-from holdfast.core.volumes.named import find_volumes, specs_of
+from holdfast.core.records.sizes import SizeRequest, size_key
+from holdfast.core.volumes.grow import (
+    cancel_needless_resize_restart,
+    cancel_pending_growth,
+    update_resize_restart,
+)
+from holdfast.core.volumes.named import find_volumes, volume_specs_by_path
 from holdfast.mesos import operations
 from holdfast.mesos.scalars import scalar_text
 
@@ -44,13 +48,13 @@ def shrink_volumes(ledger: Ledger, target: str, path: str, size_mb: int, now: fl
         raise Conflict(f"a replicated volume cannot shrink. Nothing was changed of {target}")
     if {volume.size_mb for volume in volumes.values()} == {size_mb}:
         # The present size cancels a request to grow that is still waiting.
-        return take_back(ledger, named, size_mb, now)
+        return cancel_pending_growth(ledger, named, size_mb, now)
 
     too_large = {name: volume for name, volume in volumes.items() if volume.size_mb > size_mb}
     if not too_large:
         largest = scalar_text(max((volume.size_mb for volume in volumes.values()), default=0))
         raise Conflict(f"volume {path} of {owner} has {largest} MB. Nothing was changed")
-    minimum_mb = specs_of(ledger, owner)[path].size_mb
+    minimum_mb = volume_specs_by_path(ledger, owner)[path].size_mb
     if size_mb < minimum_mb:
         raise Conflict(
             f"svc.yml asks for at least {minimum_mb} MB. Nothing was changed. Set a smaller `size`"
@@ -61,16 +65,16 @@ def shrink_volumes(ledger: Ledger, target: str, path: str, size_mb: int, now: fl
             raise Conflict(f"volume {path} of {name} {why}. Nothing was changed")
 
     # Replace all earlier requests for these volumes; None removes one.
-    sizes: dict[str, OrderedSize | None] = {size_key(name, path): None for name in volumes}
-    sizes[size_key(owner, path)] = OrderedSize(size_mb, now)
+    sizes: dict[str, SizeRequest | None] = {size_key(name, path): None for name in volumes}
+    sizes[size_key(owner, path)] = SizeRequest(size_mb, now)
     for name in too_large:
-        sizes[size_key(name, path)] = OrderedSize(size_mb, now, shrinks=True)
+        sizes[size_key(name, path)] = SizeRequest(size_mb, now, shrinks=True)
     ledger.put_sizes(sizes)
 
     for name in volumes.keys() - too_large.keys():
-        stop_growing(ledger, name)
+        cancel_needless_resize_restart(ledger, name)
     for name in too_large:
-        follow_sizes(ledger, ledger.pods[name])
+        update_resize_restart(ledger, ledger.pods[name])
     return (
         f"volume {path} of {', '.join(too_large)} shrinks to {size_mb} MB with its data. Each"
         " instance restarts for that, one after the other"
@@ -120,7 +124,7 @@ class Shrinking:
 
     def _volumes_to_shrink(
         self, pod: Pod, pool: AgentPool
-    ) -> Iterator[tuple[str, OrderedSize, Volume]]:
+    ) -> Iterator[tuple[str, SizeRequest, Volume]]:
         """Yield each request to shrink: its key, the request, and the volume as offered."""
         if pod.reservation is None or not self._ledger.sizes:
             return
@@ -128,12 +132,12 @@ class Shrinking:
             key = size_key(pod.name, volume.path)
             requested = self._ledger.sizes.get(key)
             if requested is not None and requested.shrinks:
-                yield key, requested, sized(volume, pool)
+                yield key, requested, with_offered_size(volume, pool)
 
 
 def _why_data_does_not_fit(ledger: Ledger, volume: AnyVolume, size_mb: int) -> str | None:
     """Return why the volume cannot become that small, or None if its data leaves enough space."""
-    use = ledger.observed.used.get(volume.id)
+    use = ledger.observed.volume_use.get(volume.id)
     if use is None:
         return "was not measured yet: that takes up to a minute once its instance runs"
     if use.used > MAX_USED_FRACTION * size_mb:

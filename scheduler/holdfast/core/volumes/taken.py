@@ -4,7 +4,7 @@ A volume can be larger than svc.yml says, because an operator or a `grow` rule h
 """
 
 from holdfast.core.instances.volumes import volumes_of
-from holdfast.core.records.sizes import ordered_size
+from holdfast.core.records.sizes import requested_size
 from holdfast.core.records.stored_service import StoredService
 from holdfast.service.policy.limits import Taken
 
@@ -17,7 +17,7 @@ def taken_disk(state: StoredService) -> Taken:
     """
 
     def taken_mb(name: str, path: str) -> int:
-        sizes = [ordered_size(state.sizes, name, path)]
+        sizes = [requested_size(state.sizes, name, path)]
         for volume in volumes_of(state, state.pods.get(name)):
             if volume.path == path and volume.can_grow:
                 sizes.append(int(volume.size_mb))

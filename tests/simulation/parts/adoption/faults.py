@@ -2,7 +2,7 @@
 
 import random
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from tests.simulation.faults import Fault, switched_on
 from tests.simulation.parts.adoption.old_schedulers import Marathon
 from tests.simulation.victims import chosen, seconds_of
@@ -28,14 +28,14 @@ def undo_one(world, pick):
 
 
 def finish(world, pick):
-    world.order(od.Verb.ADOPT_FINISH, "")
+    world.order(od.CommandVerb.ADOPT_FINISH, "")
 
 
 def replace_adopted(world, pick):
     """The operator gives up the data of an adopted instance, and with it the way back."""
     pod = world.newest.view.pods.get(chosen(world.pod_names(), pick))
-    if pod is not None and pod.adoption and pod.adoption.wanted and not pod.is_foreign:
-        world.order(od.Verb.POD_REPLACE, pod.name, force=True, empty=(pod.name,))
+    if pod is not None and pod.adoption and pod.adoption.wanted and not pod.is_unadopted:
+        world.order(od.CommandVerb.POD_REPLACE, pod.name, force=True, empty=(pod.name,))
 
 
 def old_returns(world, pick):
@@ -58,7 +58,7 @@ def old_wipes(world, pick):
 def old_replaces(world, pick):
     """An adopted instance looks failed to its old scheduler, and somebody replaces it there."""
     part, pods = world.adoption, world.judge.plans.pods
-    adopted = sorted(name for name, pod in pods.items() if pod.adoption and not pod.is_foreign)
+    adopted = sorted(name for name, pod in pods.items() if pod.adoption and not pod.is_unadopted)
     if name := chosen(adopted, pick):
         if not isinstance(part.old, Marathon):
             part.old.start(by_force=True)

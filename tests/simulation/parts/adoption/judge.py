@@ -5,11 +5,11 @@ faults-and-invariants.md has the rules.
 
 from math import inf
 
-from holdfast.core.conditions.availability import State, availability
-from holdfast.core.conditions.codes import INFO, Code
+from holdfast.core.conditions.availability import AvailabilityState, service_availability
+from holdfast.core.conditions.codes import INFO, ConditionCode
 from holdfast.core.records.adoption import ADOPTION_PATH
-from holdfast.core.records.causes import STARTS_EMPTY
-from holdfast.core.records.pods import Pod, Stage
+from holdfast.core.records.causes import REPLACEMENT_CODES
+from holdfast.core.records.pods import AdoptionStage, Pod
 from holdfast.discovery.instances import listeners
 from holdfast.service.model import Goal
 from holdfast_executor.contract.launch import TaskLaunch
@@ -29,7 +29,7 @@ def is_ours(kind) -> bool:
     return "service" in resources.labels(kind)
 
 
-def stage_of(pod: Pod | None) -> Stage | None:
+def stage_of(pod: Pod | None) -> AdoptionStage | None:
     return pod.adoption.stage if pod and pod.adoption else None
 
 
@@ -44,7 +44,7 @@ class AdoptedPlans(PlanJudge):
 
     def stored(self, writes) -> None:
         super().stored(writes)
-        for name in (name for name, pod in self.pods.items() if pod.is_foreign):
+        for name in (name for name, pod in self.pods.items() if pod.is_unadopted):
             self._adopted.add(name)
             self._deployed.add(name)
             self._taken.pop(name, None)
@@ -61,7 +61,7 @@ class AdoptedPlans(PlanJudge):
         return is_spared or super()._is_done(pod, spec, config)
 
     def _serves(self, pod: Pod) -> bool:
-        if not pod.is_foreign:
+        if not pod.is_unadopted:
             return super()._serves(pod)
         is_long_down = self._now() - self.down_since.get(pod.name, inf) > KNOWN_SECONDS
         return any(task.running for task in pod.old_tasks) and not is_long_down
@@ -104,7 +104,7 @@ class AdoptionJudge(Judge):
         found = []
         for name, since in self.twins_since.items():
             twin, pod = self.old.twins[f"twin-{name}"], self.plans.pods.get(name)
-            is_ours = pod is not None and not pod.is_old
+            is_ours = pod is not None and not pod.is_run_by_old_scheduler
             is_in_sight = twin.agent.reachable and not twin.agent.was_away_since(lately)
             exists = twin.is_kept and twin.volumes <= twin.agent.volumes.keys()
             if (
@@ -124,7 +124,7 @@ class AdoptionJudge(Judge):
         replaced = {
             volume["id"]
             for left in retired
-            if left["reason"]["code"] in STARTS_EMPTY
+            if left["reason"]["code"] in REPLACEMENT_CODES
             for volume in left["former"]["reservation"]["volumes"]
         }
         for name, pod in self.plans.pods.items():
@@ -133,11 +133,17 @@ class AdoptionJudge(Judge):
             had = set(former.volume_ids) if former else set()
             if had and (not pod.volume_ids or had <= replaced):
                 self._has_left(former)
-            if stage_of(pod) is Stage.BETWEEN and stage_of(former) is not Stage.BETWEEN:
+            if (
+                stage_of(pod) is AdoptionStage.BETWEEN
+                and stage_of(former) is not AdoptionStage.BETWEEN
+            ):
                 self._crossing.add(name)
-                if former and pod.adoption.wanted == former.is_old:
+                if former and pod.adoption.wanted == former.is_run_by_old_scheduler:
                     self._judge_turn(former, pod)
-            elif stage_of(pod) is Stage.ADOPTED and stage_of(former) is not Stage.ADOPTED:
+            elif (
+                stage_of(pod) is AdoptionStage.ADOPTED
+                and stage_of(former) is not AdoptionStage.ADOPTED
+            ):
                 self._confirmed(name)
         for record in (data for path, data in writes if path == ADOPTION_PATH):
             if record is None and (names := self.evident_twins()):
@@ -154,13 +160,13 @@ class AdoptionJudge(Judge):
     def _judge_turn(self, former: Pod, pod: Pod) -> None:
         plans, spec, wanted = self.plans, self._target.pod(pod.type), pod.adoption.wanted
         others = [each for each in plans.pods.values() if each.name != pod.name]
-        if busy := [each.name for each in others if stage_of(each) is Stage.BETWEEN]:
+        if busy := [each.name for each in others if stage_of(each) is AdoptionStage.BETWEEN]:
             self.violate("TURN", f"{pod.name} is stopped while {busy} have no scheduler")
         if not plans._serves(former) or not (wanted or self.old.was_running):
             return
         down = [e for e in others if not plans._serves(e) or plans._started_again(e, spec)]
         has_gone = [
-            e for e in down if wanted and stage_of(e) is Stage.ADOPTED and e.adoption.wanted
+            e for e in down if wanted and stage_of(e) is AdoptionStage.ADOPTED and e.adoption.wanted
         ]
         if has_gone or len(down) >= spec.max_unavailable:
             self.violate("TURN", f"{pod.name} is stopped while {[e.name for e in down]} are down")
@@ -275,7 +281,12 @@ class AdoptionConditions(ConditionJudge):
             pod = world.judge.plans.pods.get(name)
             serves = each.serves and each.agent.reachable
             is_known = each.agent.reachable or not each.serves
-            if pod is None or not pod.is_old or not is_known or world.adoption.is_disturbed:
+            if (
+                pod is None
+                or not pod.is_run_by_old_scheduler
+                or not is_known
+                or world.adoption.is_disturbed
+            ):
                 self._steady.pop(name, None)
             elif self._steady.get(name, (None,))[0] is not serves:
                 self._steady[name] = serves, world.clock.now
@@ -283,25 +294,28 @@ class AdoptionConditions(ConditionJudge):
 
     def _broken(self, service):
         pods = self._world.newest.ledger.pods
-        old = [n for n in self._world.adoption.old.instances if n not in pods or pods[n].is_foreign]
+        old = [
+            n for n in self._world.adoption.old.instances if n not in pods or pods[n].is_unadopted
+        ]
         yield from (each for each in super()._broken(service) if not each.text.startswith((*old,)))
         for name in (name for name, (serves, _) in self._steady.items() if not serves):
             yield Broken(f"{name} does not serve under its old scheduler", INFO, KNOWN_SECONDS)
 
     def _is_normal(self, view, condition) -> bool:
-        return condition.code is Code.ADOPTING or super()._is_normal(view, condition)
+        return condition.code is ConditionCode.ADOPTING or super()._is_normal(view, condition)
 
     def _judge(self, view, broken):
         found = super()._judge(view, broken)
         lately = self._world.clock.now - KNOWN_SECONDS
         heard = max(self._deaf, self._world.schedulers[-1].subscribed_at)
         known = {n: so for n, (so, since) in self._steady.items() if max(since, heard) < lately}
-        is_shown = any(each.code is Code.ADOPTION_TWIN for each in found)
+        is_shown = any(each.code is ConditionCode.ADOPTION_TWIN for each in found)
         is_open = view.adoption is not None and view.adoption.source
         if (
             is_open
             and heard < lately
-            and view.at - view.begun > KNOWN_SECONDS  # the core of an update asks again
+            and view.taken_at - view.core_started_at
+            > KNOWN_SECONDS  # the core of an update asks again
             and not is_shown
             and (names := self._world.judge.evident_twins())
         ):
@@ -309,8 +323,8 @@ class AdoptionConditions(ConditionJudge):
         listed = {each.instance for each in listeners(view, ENDPOINT) if each.ready}
         for name in (name for name, serves in known.items() if serves != (name in listed)):
             self._violate("COUNTED", f"{name} serves: {known[name]}; the endpoint has {listed}")
-        said = availability(view, found)
-        for spec in view.service.pods if said and said.state is State.OUTAGE else ():
+        said = service_availability(view, found)
+        for spec in view.service.pods if said and said.state is AvailabilityState.OUTAGE else ():
             if sum(known.values()) >= (spec.min_serving_copies or spec.count):
                 self._violate("COUNTED", f"enough old instances serve, but the status is '{said}'")
         return found

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 from math import inf
 
-from holdfast.core.effects import Deed
+from holdfast.core.effects import OldSchedulerAction
 from holdfast.core.records.adoption import OldScheduler
 from holdfast.core.records.survey import OldInstance, OldService
 from holdfast.mesos import operations
@@ -244,7 +244,7 @@ class DcosCommons(OldFramework):
             for id_ in list(each.agent.old_runs):
                 each.agent.kill_old(id_)
 
-    def act(self, deed: Deed) -> None:
+    def act(self, deed: OldSchedulerAction) -> None:
         self.fenced = self.fenced if deed.fence is None else deed.fence
         if deed.kill and not self.master.up:
             raise Refused("cannot subscribe as the old framework")
@@ -336,7 +336,7 @@ class Marathon(OldFramework):
         if by_force and self.was_running:
             self.scale(len(self._kept()))
 
-    def act(self, deed: Deed) -> None:
+    def act(self, deed: OldSchedulerAction) -> None:
         for task_id in deed.kill:  # TaskKiller.killAndScale
             instance = self.instances[task_id.partition(".")[0]]
             if self._is_deploying():

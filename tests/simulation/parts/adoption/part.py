@@ -5,9 +5,9 @@ from functools import lru_cache
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.adoption.status import summary
-from holdfast.core.records.pods import Stage
+from holdfast.core import operator_commands as od
+from holdfast.core.adoption.status import adoption_summary
+from holdfast.core.records.pods import AdoptionStage
 from holdfast.core.records.survey import OldAgent, OldTask, Survey
 from holdfast.mesos.parse import parse_resource
 from tests.simulation import resources
@@ -22,7 +22,11 @@ from tests.simulation.victims import seconds_of
 from tests.simulation.world import Reached
 
 MESOS = (1, 11, 0)
-_REACHED = {Stage.BETWEEN: "crossing", Stage.ADOPTED: "adopted", Stage.OLD: "given_back"}
+_REACHED = {
+    AdoptionStage.BETWEEN: "crossing",
+    AdoptionStage.ADOPTED: "adopted",
+    AdoptionStage.OLD: "given_back",
+}
 
 
 @lru_cache(maxsize=256)
@@ -44,7 +48,7 @@ class AdoptingScheduler(Scheduler):
         if not isinstance(question, ef.AskOldScheduler):
             super()._ask(question)
             return
-        self.world.judge.deed_sent(question.deed, self.decided_at)
+        self.world.judge.deed_sent(question.action, self.decided_at)
         self._go_on(self._survey(question))
 
     def _go_on(self, requests) -> None:
@@ -56,14 +60,14 @@ class AdoptingScheduler(Scheduler):
 
     def _survey(self, question):
         """Yield before each request of the real surveyor."""
-        part, deed, failure = self.world.adoption, question.deed, ""
+        part, deed, failure = self.world.adoption, question.action, ""
         try:
             for number, call in enumerate(deed.calls):
                 part.reached("relabelled" if number else "relabelling", call)
                 yield
                 if (status := self._master.operate(call)) != 202:
                     raise Refused(f"the master answered HTTP {status}")
-            if deed != ef.Deed(calls=deed.calls):
+            if deed != ef.OldSchedulerAction(calls=deed.calls):
                 yield
                 part.act(deed)
         except Refused as error:
@@ -73,7 +77,11 @@ class AdoptingScheduler(Scheduler):
         yield
         agents = {id_: part.ask_agent(id_, each) for id_, each in listed.items()}
         yield
-        self.post(ev.Surveyed(question.id, question.service, Survey(part.read(), agents), failure))
+        self.post(
+            ev.OldSchedulerSurveyed(
+                question.id, question.service, Survey(part.read(), agents), failure
+            )
+        )
 
 
 class Adoption(Part):
@@ -140,11 +148,11 @@ class Adoption(Part):
     def start(self, first: bool = False):
         self.old.stop()
         fields = {"survey": self.first_look(), "first": first}
-        return self.world.order(od.Verb.ADOPT_START, self.old.source, **fields)
+        return self.world.order(od.CommandVerb.ADOPT_START, self.old.source, **fields)
 
     def undo(self, name: str):
         self.old.start()
-        return self.world.order(od.Verb.ADOPT_UNDO, name)
+        return self.world.order(od.CommandVerb.ADOPT_UNDO, name)
 
     def reached(self, moment: str, call) -> None:
         agent_id = call[call["type"].lower()]["agent_id"]["value"]
@@ -152,7 +160,7 @@ class Adoption(Part):
             self.world.reached(moment, Reached(each.pod, each.agent.hostname))
 
     def ordered(self, verb, target, fields, answer) -> None:
-        if verb is od.Verb.PLAN_RESTART and fields["step"]:
+        if verb is od.CommandVerb.PLAN_RESTART and fields["step"]:
             self.judge.reruns.add(fields["step"].partition(":")[0])
 
     def stored(self, writes, before) -> None:
@@ -185,11 +193,11 @@ class Adoption(Part):
 
     def missing(self):
         view = self.world.newest.view
-        return [f"the adoption is open: {summary(view)[0]}"] if view.adoption else []
+        return [f"the adoption is open: {adoption_summary(view)[0]}"] if view.adoption else []
 
     def let_go(self) -> None:
         view, instances = self.world.newest.view, self.old.instances.values()
-        if view.twins and not any(pod.is_foreign for pod in view.pods.values()):
+        if view.adoption_twins and not any(pod.is_unadopted for pod in view.pods.values()):
             self.seen.add("an old service is removed for a twin")
             self.old.tear_down()
         if (record := view.adoption) is None or record.finishing:
@@ -209,8 +217,8 @@ class Adoption(Part):
             self.undoes = False
         if self.undoes and self._is_intact():
             self.undo("")
-        elif record.source and not any(pod.is_foreign for pod in view.pods.values()):
-            self.world.order(od.Verb.ADOPT_FINISH, "")
+        elif record.source and not any(pod.is_unadopted for pod in view.pods.values()):
+            self.world.order(od.CommandVerb.ADOPT_FINISH, "")
         else:
             self.start()
 

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core import orders as od
-from holdfast.core.adoption import orders
-from holdfast.core.adoption.status import summary
+from holdfast.core import operator_commands as od
+from holdfast.core.adoption import commands
+from holdfast.core.adoption.status import adoption_summary
 from holdfast.core.errors import NotFound
 from holdfast.rebuild.choices import CannotRebuild, Choices
 from holdfast.rebuild.cluster import parse_cluster
@@ -59,11 +59,14 @@ def test_a_rebuild_leaves_the_other_instances_to_be_adopted(world):
         rebuild(world.target, cluster, now)
     ledger = rebuild(world.target, cluster, now, Choices(adopts=True)).services["sim"].ledger
     view = replace(world.newest.view, pods=ledger.pods, adoption=ledger.adoption)
-    assert (list(ledger.pods), summary(view)[1]) == (["db-0"], "holdfast adopt plan --from SOURCE")
+    assert (list(ledger.pods), adoption_summary(view)[1]) == (
+        ["db-0"],
+        "holdfast adopt plan --from SOURCE",
+    )
     with pytest.raises(NotFound, match="cannot be given back"):
-        orders.undo(ledger, od.UndoAdoption("", force=True), "", now)
+        commands.undo(ledger, od.UndoAdoption("", force=True), "", now)
 
     command = od.StartAdoption(world.adoption.old.source, world.adoption.first_look())
-    assert "adopting db-1, db-2 from" in orders.start(ledger, command, world.clock.new_id, now)
+    assert "adopting db-1, db-2 from" in commands.start(ledger, command, world.clock.new_id, now)
     for name, pod in world.newest.view.pods.items():
         assert [v.id for v in ledger.pods[name].local_volumes] == [v.id for v in pod.local_volumes]

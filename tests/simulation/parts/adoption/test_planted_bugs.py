@@ -5,13 +5,13 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.core.adoption import labels, orders, runner
+from holdfast.core.adoption import commands, labels, runner
 from holdfast.core.disruption.gate import Gate
 from holdfast.core.plans.coordinator import PlanCoordinator
-from holdfast.core.records import preparation
+from holdfast.core.records import first_time_work
 from holdfast.core.records.encode import pod_path
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Stage
+from holdfast.core.records.pods import AdoptionStage, Pod
 from holdfast.mesos import operations
 from tests.simulation.parts.adoption.judge import stage_of
 from tests.simulation.parts.adoption.old_schedulers import FRAMEWORK_ID
@@ -45,14 +45,14 @@ def keeps_the_old_labels(patch):
 
 
 def uses_the_old_label_key(patch, **more):
-    usual = orders._reservation
+    usual = commands._reservation
 
     def reservation(*arguments):
         held = usual(*arguments)
         volumes = tuple(replace(each, new_key=False) for each in held.volumes)
         return replace(held, volumes=volumes, new_key=False, **more)
 
-    patch.setattr(orders, "_reservation", reservation)
+    patch.setattr(commands, "_reservation", reservation)
 
 
 def uses_the_old_framework_id(patch):
@@ -72,8 +72,8 @@ def relabels_the_volume_last(patch):
 
 
 def gives_back_without_proof(patch):
-    for module in (orders, runner):
-        patch.setattr(module, "why_forgotten", lambda *arguments: "")
+    for module in (commands, runner):
+        patch.setattr(module, "why_old_scheduler_would_destroy", lambda *arguments: "")
 
 
 def acts_before_it_stores(patch):
@@ -81,20 +81,28 @@ def acts_before_it_stores(patch):
 
     def put_pod(ledger, pod, *arguments, **more):
         usual(ledger, pod, *arguments, **more)
-        if stage_of(pod) is Stage.BETWEEN:
+        if stage_of(pod) is AdoptionStage.BETWEEN:
             del ledger._writes[pod_path(pod.name)]
 
     patch.setattr(Ledger, "put_pod", put_pod)
 
 
 def runs_its_once_task(patch):
-    patch.setattr(preparation, "_one_offs", lambda ledger, pod: {})
+    patch.setattr(first_time_work, "_first_time_tasks", lambda ledger, pod: {})
 
 
 def runs_its_create_hook(patch):
-    usual = runner.on_data
-    patch.setattr(runner, "on_data", lambda *arguments: replace(usual(*arguments), hook="create"))
-    patch.setattr(preparation, "_with_done", lambda pod, done: replace(pod, spared=dict(done)))
+    usual = runner.for_start_on_data
+    patch.setattr(
+        runner,
+        "for_start_on_data",
+        lambda *arguments: replace(usual(*arguments), pending_hook="create"),
+    )
+    patch.setattr(
+        first_time_work,
+        "_with_done",
+        lambda pod, done: replace(pod, tasks_counted_as_done=dict(done)),
+    )
 
 
 def places_what_is_not_adopted(patch):
@@ -117,8 +125,10 @@ def hides_old_instances_from_clients(patch):
 
 
 def leaves_the_app_scaled_down(patch):
-    usual = runner.as_seen
-    patch.setattr(runner, "as_seen", lambda *arguments: replace(usual(*arguments), owed=False))
+    usual = runner.with_observed_tasks
+    patch.setattr(
+        runner, "with_observed_tasks", lambda *arguments: replace(usual(*arguments), owed=False)
+    )
 
 
 def overlooks_twins(patch):
@@ -134,7 +144,7 @@ def finishes_beside_a_twin(patch):
         return usual(self, record, asked, event, now)
 
     patch.setattr(runner.AdoptionRunner, "_process_survey", take)
-    patch.setattr(orders, "why_not_finished", lambda *arguments: None)
+    patch.setattr(commands, "why_twins_prevent_finish", lambda *arguments: None)
 
 
 PLANTED = [

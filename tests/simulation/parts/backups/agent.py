@@ -3,7 +3,7 @@
 import signal
 from typing import Any
 
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.core.launch.backup import work_of
 from holdfast_executor.process import describe_exit
 from tests.simulation.agent import Agent
@@ -54,7 +54,7 @@ class BackupAgent(Agent):
         if job is not None and job.alive and job.process.frozen:
             job.process.kill_when_it_thaws(lambda: self._killed(task))
             return
-        self._message = f"killed on request; {describe_exit(Trouble.STOPPED)}" if job else ""
+        self._message = f"killed on request; {describe_exit(FailureCode.STOPPED)}" if job else ""
         if is_server(task):
             self.world.backups.site.cut_short.discard(task.pod)
             if self.world.backups.site.defect(task.pod) is Defect.OUTLAST_GRACE:

@@ -3,8 +3,12 @@
 from collections.abc import Iterator
 
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core.backups.repositories import gone, recorded, with_vanished
-from holdfast.core.conditions.codes import INFO, WARNING, Code
+from holdfast.core.backups.repositories import (
+    missing_last_backups,
+    recorded_folders,
+    with_vanished_folders,
+)
+from holdfast.core.conditions.codes import INFO, WARNING, ConditionCode
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.records.causes import CauseCode
 from holdfast.service.model import ServiceSpec
@@ -32,7 +36,7 @@ class BackupConditionJudge(ConditionJudge):
         yield from super()._broken(service)
         world, now = self._world, self._world.clock.now
         owners = ["db"] if world.backups.settings.kind is Kind.COPIES else world.pod_names()
-        self._is_deployed = self._is_deployed or bool(world.newest.ledger.deployed)
+        self._is_deployed = self._is_deployed or bool(world.newest.ledger.deployed_config_id)
         before = self._wanted if self._is_deployed else {}  # no backup is due before that
         self._wanted = {owner: before.get(owner, now) for owner in owners}
         period = PERIODS.get(service.backups[BACK_UP][1].schedule)
@@ -46,10 +50,11 @@ class BackupConditionJudge(ConditionJudge):
 
     def _is_seen_to_be_gone(self) -> bool:
         view = self._world.newest.view
-        found = with_vanished(
-            self._world.backups.operator.listing(), recorded(view.service, view.backups)
+        found = with_vanished_folders(
+            self._world.backups.operator.listing(),
+            recorded_folders(view.service, view.backup_records),
         )
-        return bool(found.unread) or any(gone(found, view.service, view.results))
+        return bool(found.gaps) or any(missing_last_backups(found, view.service, view.results))
 
 
 def _clocks_are_right(world: World) -> bool:
@@ -131,11 +136,11 @@ def _last_has_warned(world: World, machines: Machines, condition: Condition) -> 
 
 
 OF_RUNS = {
-    Code.BACKUP_DOUBTFUL: _last_has_warned,
-    Code.BACKUP_FAILED: _last_has_failed,
-    Code.TEST_RESTORE_BLOCKED: _last_has_failed,
-    Code.TEST_RESTORE_FAILED: _last_has_failed,
-    Code.BACKUP_LATE: _is_late,
-    Code.BACKUP_SUSPENDED: _was_stopped,
-    Code.NOT_RESTORED: _has_left_its_data,
+    ConditionCode.BACKUP_DOUBTFUL: _last_has_warned,
+    ConditionCode.BACKUP_FAILED: _last_has_failed,
+    ConditionCode.TEST_RESTORE_BLOCKED: _last_has_failed,
+    ConditionCode.TEST_RESTORE_FAILED: _last_has_failed,
+    ConditionCode.BACKUP_LATE: _is_late,
+    ConditionCode.BACKUP_SUSPENDED: _was_stopped,
+    ConditionCode.NOT_RESTORED: _has_left_its_data,
 }

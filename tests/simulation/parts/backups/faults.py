@@ -5,7 +5,7 @@ from collections.abc import Callable
 from functools import partial
 
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from tests.simulation.faults import Fault
 from tests.simulation.machine_faults import MACHINES
 from tests.simulation.parts.backups.data import Content
@@ -105,7 +105,7 @@ def cut_job(world: World, pick: int) -> None:
 
 def replace_empty(world: World, pick: int) -> None:
     name = chosen(world.pod_names(), pick)
-    world.order(od.Verb.POD_REPLACE, name, empty=(name,), force=True)
+    world.order(od.CommandVerb.POD_REPLACE, name, empty=(name,), force=True)
 
 
 def _first_content(world: World) -> Content:

@@ -9,7 +9,7 @@ from enum import Enum
 
 from holdfast.agent.backup.rules import steps
 from holdfast.agent.backup.rules.caveats import Noticed
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.work import Work
 from holdfast.service.backup_section import UNPACK
 from tests.simulation.clock import START
@@ -105,7 +105,7 @@ class Job:
         self.process = Process(self._clock, self._run, container.lives)
         site.jobs.append(self)
         if work.timeout:
-            late = Failed(f"it took more than {work.timeout:.0f} s", Trouble.TIMED_OUT)
+            late = Failed(f"it took more than {work.timeout:.0f} s", FailureCode.TIMED_OUT)
             self._clock.after(work.timeout, lambda: self._time_out(late))
 
     def _run(self) -> None:
@@ -202,7 +202,7 @@ class Job:
     def _blocks(self) -> Iterator[bytes]:
         by_command, serves = bool(self.work.commands.command), self.container.serves
         if by_command and not serves():
-            raise Failed("`command` cannot connect to the server", Trouble.COMMAND_FAILED)
+            raise Failed("`command` cannot connect to the server", FailureCode.COMMAND_FAILED)
         if serves():
             self._site.data.write(self.content)
         writes, torn = tuple(self.content.writes), False
@@ -215,7 +215,7 @@ class Job:
         blocks = packed(writes, by_command)
         for number, block in enumerate(blocks):
             if number == len(blocks) // 2 and self.run_command() is Defect.FAIL:
-                raise Failed("`command` ended with exit code 1", Trouble.COMMAND_FAILED)
+                raise Failed("`command` ended with exit code 1", FailureCode.COMMAND_FAILED)
             torn = torn or (self.work.snapshot == "stop" and serves())
             yield block
         self.read = None if torn else writes
@@ -254,9 +254,11 @@ class Target:
         defect, taken = None, 0
         for number, block in enumerate(blocks):
             if number == 0 and unpacks and block != TAR:
-                raise Failed("tar: This does not look like a tar archive", Trouble.COMMAND_FAILED)
+                raise Failed(
+                    "tar: This does not look like a tar archive", FailureCode.COMMAND_FAILED
+                )
             if number == 2 and (defect := self._run_command()) is Defect.FAIL:
-                raise Failed("`restore` ended with exit code 1", Trouble.COMMAND_FAILED)
+                raise Failed("`restore` ended with exit code 1", FailureCode.COMMAND_FAILED)
             if defect is Defect.STOP_READING and self._is_test:
                 return taken
             taken += len(block)
@@ -270,4 +272,4 @@ class Target:
 
     def run(self, key: str, command: str, variables: Mapping[str, str]) -> None:
         if self._run_command() in (Defect.FAIL, Defect.REJECT):
-            raise Failed(f"`{key}` ended with exit code 1", Trouble.COMMAND_FAILED)
+            raise Failed(f"`{key}` ended with exit code 1", FailureCode.COMMAND_FAILED)

@@ -7,11 +7,17 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from holdfast.agent.backup.rules import upkeep
-from holdfast.agent.backup.rules.trouble import Failed
-from holdfast.core import orders as od
+from holdfast.agent.backup.rules.failure_codes import Failed
+from holdfast.core import operator_commands as od
 from holdfast.core.effects import Reply
-from holdfast.core.errors import Outcome
-from holdfast.core.records.catalog import Backup, Found, Place, Unread, listing
+from holdfast.core.errors import CommandOutcome
+from holdfast.core.records.catalog import (
+    Backup,
+    BackupFolder,
+    BackupListing,
+    ListingGap,
+    build_listing,
+)
 from holdfast.mesos.parse import parse_offer
 from holdfast.mesos.room import Room
 from tests.simulation import resources
@@ -32,7 +38,7 @@ ANSWER_SECONDS = 60.0
 
 WAIT = "Wait until it is up"
 
-RESUMING = (od.Verb.PLAN_START, od.Verb.PLAN_CONTINUE, od.Verb.PLAN_RESTART)
+RESUMING = (od.CommandVerb.PLAN_START, od.CommandVerb.PLAN_CONTINUE, od.CommandVerb.PLAN_RESTART)
 
 
 class Operator:
@@ -51,32 +57,36 @@ class Operator:
         self._deleting: dict[str, Process] = {}
         """By backup, its last deletion."""
 
-    def listing(self) -> Found:
+    def listing(self) -> BackupListing:
         """Return what the API fetches for a command."""
         site, folders, unread = self._world.backups.site, [], []
         for name in site.storage.folders:
-            place = Place(REPOSITORY, name)
+            place = BackupFolder(REPOSITORY, name)
             try:
                 snapshots = Restic(site.storage, name, AtOnce(0.0, site.password)).snapshots()
                 folders.append((place, snapshots or ()))
             except Failed as error:
-                unread.append(Unread(REPOSITORY, error.trouble, str(error), place.instance))
-        return listing(folders, unread)
+                unread.append(ListingGap(REPOSITORY, error.trouble, str(error), place.instance))
+        return build_listing(folders, unread)
 
-    def _with_backup(self, pick: int, command: Callable[[Backup, Found], None]) -> None:
+    def _with_backup(self, pick: int, command: Callable[[Backup, BackupListing], None]) -> None:
         found = self.listing()
         backup = chosen((*found.backups, *found.incomplete), pick if pick % 2 else 0)
         if backup is not None:
             self._world.clock.after(pick % 4, lambda: command(backup, found))
 
     def _order(
-        self, verb: od.Verb, target: str, then: Callable[[], None] = lambda: None, **fields: Any
+        self,
+        verb: od.CommandVerb,
+        target: str,
+        then: Callable[[], None] = lambda: None,
+        **fields: Any,
     ) -> "Future[Reply]":
         """Type a command; `then` follows if it is carried out."""
 
         def answered(told: "Future[Reply]") -> None:
             self._world.seen.add(f"{verb}: {told.result().outcome.name}")
-            if told.result().outcome is Outcome.DONE:
+            if told.result().outcome is CommandOutcome.DONE:
                 then()
 
         answer = self._world.order(verb, target, **fields) or Future()
@@ -87,31 +97,31 @@ class Operator:
 
     def back_up(self) -> "Future[Reply]":
         runs, typed = self._world.backups.runs, self._world.clock.now
-        return self._order(od.Verb.PLAN_START, BACK_UP, lambda: runs.started(typed))
+        return self._order(od.CommandVerb.PLAN_START, BACK_UP, lambda: runs.started(typed))
 
     def back_up_until_answered(self) -> None:
         answer = self.back_up()
 
         def again() -> None:
-            if not answer.done() or answer.result().outcome is not Outcome.DONE:
+            if not answer.done() or answer.result().outcome is not CommandOutcome.DONE:
                 self.back_up_until_answered()
 
         self._world.clock.after(20.0, again)
 
     def stop(self, pick: int) -> None:
-        self._order(od.Verb.PLAN_STOP, BACK_UP if pick % 4 else VERIFY)
+        self._order(od.CommandVerb.PLAN_STOP, BACK_UP if pick % 4 else VERIFY)
 
-    def ordered(self, verb: od.Verb, plan: str, answer: "Future[Reply]") -> None:
+    def ordered(self, verb: od.CommandVerb, plan: str, answer: "Future[Reply]") -> None:
         """Follow the commands that suspend and resume a schedule, whichever part has sent them."""
         runs, starts = self._world.backups.runs, self._starts
 
         def stopped(told: "Future[Reply]") -> None:
-            if told.result().outcome is Outcome.DONE:
+            if told.result().outcome is CommandOutcome.DONE:
                 runs.stopped = self._starts == starts
 
-        if verb in (od.Verb.PLAN_STOP, od.Verb.PLAN_INTERRUPT):
+        if verb in (od.CommandVerb.PLAN_STOP, od.CommandVerb.PLAN_INTERRUPT):
             self.suspended.add(plan)
-        if plan == BACK_UP and verb is od.Verb.PLAN_STOP:
+        if plan == BACK_UP and verb is od.CommandVerb.PLAN_STOP:
             answer.add_done_callback(stopped)
         elif plan == BACK_UP and verb in RESUMING:
             runs.stopped, self._starts = False, starts + 1
@@ -125,13 +135,15 @@ class Operator:
         return bool(is_scheduled) and not rests
 
     def verify(self, pick: int) -> None:
-        def one(backup: Backup, found: Found) -> None:
-            self._order(od.Verb.BACKUP_VERIFY, backup.instance, backup=NAME, snapshot=backup.id)
+        def one(backup: Backup, found: BackupListing) -> None:
+            self._order(
+                od.CommandVerb.BACKUP_VERIFY, backup.instance, backup=NAME, snapshot=backup.id
+            )
 
         if pick % 3:
             self._with_backup(pick, one)
         else:
-            self._order(od.Verb.PLAN_START, VERIFY)
+            self._order(od.CommandVerb.PLAN_START, VERIFY)
 
     # -- restores -------------------------------------------------------------------------------
 
@@ -142,7 +154,7 @@ class Operator:
         def later() -> None:
             world.clock.after(15.0, lambda: world.is_healed or self.restore(pick))
 
-        def type_it(backup: Backup, found: Found) -> None:
+        def type_it(backup: Backup, found: BackupListing) -> None:
             answer = self._restore(backup, found, force=pick % 5 == 0)
             answer.add_done_callback(lambda told: WAIT in str(told.result().body) and later())
 
@@ -151,7 +163,7 @@ class Operator:
         else:
             later()
 
-    def _restore(self, backup: Backup, found: Found, force: bool) -> "Future[Reply]":
+    def _restore(self, backup: Backup, found: BackupListing, force: bool) -> "Future[Reply]":
         """`force` skips the checks. It is never typed for a run of another `count`."""
         world = self._world
         run = [
@@ -165,14 +177,14 @@ class Operator:
         if force:
             world.backups.stops.forced.add(backup.id)
         answer = self._order(
-            od.Verb.POD_RESTORE,
+            od.CommandVerb.POD_RESTORE,
             backup.id,
             partial(self._must_be_spared, backup.id),
             found=found,
             room=self._room(),
             force=force,
             all=POD if world.backups.is_together else "",
-            until=world.newest.view.at + ANSWER_SECONDS,
+            until=world.newest.view.taken_at + ANSWER_SECONDS,
         )
         self.restoring[backup.id] = world.clock.now, answer, world.newest
         world.backups.stops.restores.append((answer, world.clock.now + ANSWER_SECONDS))
@@ -182,10 +194,12 @@ class Operator:
 
     def _must_warn(self, reply: Reply, backup: Backup, force: bool, since: float) -> None:
         """A scheduler that has been running `since` then has answered a restore."""
-        if reply.outcome is not Outcome.DONE:
+        if reply.outcome is not CommandOutcome.DONE:
             return
         world, text = self._world, reply.body["message"]
-        ids = {pod.source.snapshot for pod in world.backups.pods.values() if pod.source}
+        ids = {
+            pod.restore_source.snapshot for pod in world.backups.pods.values() if pod.restore_source
+        }
         made = [
             world.backups.repository.made[id_]
             for id_ in sorted(ids if world.backups.is_together else [backup.id])
@@ -239,13 +253,13 @@ class Operator:
     # -- deletion -------------------------------------------------------------------------------
 
     def delete(self, pick: int) -> None:
-        def ask(backup: Backup, found: Found) -> None:
+        def ask(backup: Backup, found: BackupListing) -> None:
             last = backup.instance if pick % 3 == 0 else ""
             fields = {"instance": backup.instance, "last": last, "found": found}
             then = partial(remove, backup, found, last)
-            self._order(od.Verb.BACKUP_DELETE, backup.id, then, **fields)
+            self._order(od.CommandVerb.BACKUP_DELETE, backup.id, then, **fields)
 
-        def remove(backup: Backup, found: Found, last: str) -> None:
+        def remove(backup: Backup, found: BackupListing, last: str) -> None:
             if backup.stored.good and not last:
                 self._world.backups.repository.deleted_unconfirmed(
                     backup.id, [b.id for b in found.backups]

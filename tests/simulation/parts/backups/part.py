@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.records.encode import retired_from_json
 from holdfast.core.records.pods import Pod
 from holdfast.service.model import ServiceSpec
@@ -124,7 +124,7 @@ class Backups(Part):
 
     def ordered(self, verb, target, fields, answer) -> None:
         self.operator.ordered(verb, target, answer)
-        if verb is od.Verb.PLAN_RESTART and fields["step"]:
+        if verb is od.CommandVerb.PLAN_RESTART and fields["step"]:
             self.restores.restarted_steps.add(fields["step"])
 
     def storing(self, writes: Writes) -> None:
@@ -133,7 +133,7 @@ class Backups(Part):
             if path.startswith("retired/") and data and data["reason"]["code"] == "from_backup":
                 retired = retired_from_json(data)
                 self._given_up_for_restore(path, retired.pod)
-                self._for_restore.add(volume_of(retired.former))
+                self._for_restore.add(volume_of(retired.former_record))
 
     def stored(self, writes: Writes, before) -> None:
         self.restores.stored(before, self.pods)
@@ -158,7 +158,7 @@ class Backups(Part):
         if by.told_to_end <= typed + KILL_SECONDS:
             self.seen.add("a removal while the kill is under way")
             return False
-        sources = (pod.source.snapshot for pod in self.pods.values() if pod.source)
+        sources = (pod.restore_source.snapshot for pod in self.pods.values() if pod.restore_source)
         return (not answer.done() and scheduler is self.world.newest) or id_ in sources
 
     def _serves(self, id_: str) -> bool:
@@ -171,7 +171,7 @@ class Backups(Part):
         pods = self.judge.plans.pods.values()
         volumes -= {volume.id for pod in pods for volume in pod.wrong_volumes}
         moves = self.judge.moves.values() if self.world.moves else ()
-        held = {move.pod for move in moves if move.witnesses is not None and not move.copies}
+        held = {move.pod for move in moves if move.witnesses is not None and not move.wants_target}
         volumes -= {volume.id for pod in pods if pod.name in held for volume in pod.local_volumes}
         if self.world.storage:
             volumes.update(map(id_of, self.world.storage.cluster.images.values()))
@@ -187,7 +187,7 @@ class Backups(Part):
             and not self.world.master.drop_operations
             and now > max(self.world.records.away_until, self.world.records.slow_until)
             and not self.world.master.schedule.drained
-            and not self.world.newest.view.upkeep.cordons
+            and not self.world.newest.view.maintenance.cordons
             and all(
                 (agent.reachable or now < 2 * LOOK_SECONDS)
                 and not (agent.fail_launches or agent.updates.lose or agent.orphans)
@@ -228,9 +228,9 @@ class Backups(Part):
     def _has_surplus_server(self, job: Job, task: Task) -> bool:
         """Whether an instance beyond the job's count has served since before its launch."""
         tasks = [(pod, each) for pod in self.pods.values() for each in pod.tasks]
-        launched = next((each.launched for _, each in tasks if each.id == task.id), 0.0)
+        launched = next((each.launched_at for _, each in tasks if each.id == task.id), 0.0)
         surplus = (each for pod, each in tasks if pod.index >= job.work.count)
-        return any(each.launched < launched and self._serves(each.id) for each in surplus)
+        return any(each.launched_at < launched and self._serves(each.id) for each in surplus)
 
     def job_ended(self, job: Job, line: str) -> None:
         self.log(f"{job.work.mode.value} of {job.work.instance} ends with {job.code}: {line}")

@@ -15,7 +15,7 @@ from typing import Protocol
 
 from holdfast.agent.backup.restic_runner import STALL_SECONDS
 from holdfast.agent.backup.rules.contents import Snapshot
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from tests.simulation.clock import Clock
 
 PASSWORD = "right"
@@ -139,7 +139,7 @@ class Restic:
     def create(self) -> None:
         self._reach(writes=True)
         if self.folder in self._storage.folders:
-            raise self._failed("config file already exists", Trouble.OTHER)
+            raise self._failed("config file already exists", FailureCode.OTHER)
         folder = self._storage.folders[self.folder] = Folder(self.folder, self._caller.password)
         self._storage.watch.created(folder, self._caller)
 
@@ -199,14 +199,14 @@ class Restic:
         folder = self._opened()
         saved = self._snapshot(folder, snapshot)
         if saved.file != file:
-            raise self._failed(f"path {file} not found in snapshot", Trouble.OTHER)
+            raise self._failed(f"path {file} not found in snapshot", FailureCode.OTHER)
         for number, block in enumerate(saved.blocks):
             self._reach()
             if self._storage.has(Fault.CUTS) and number >= len(saved.blocks) // 2:
                 self._storage.watch.failed(self._caller)
                 return
             if block not in folder.index or block not in folder.blocks or block in folder.corrupt:
-                raise self._failed("a block cannot be loaded", Trouble.DAMAGED)
+                raise self._failed("a block cannot be loaded", FailureCode.DAMAGED)
             yield block
 
     def forget(self, snapshots: Sequence[str]) -> None:
@@ -223,7 +223,7 @@ class Restic:
         with self._locked(exclusive=True) as folder:
             needed = folder.needed()
             if not needed <= folder.index & folder.blocks:
-                raise self._failed("the index is not complete", Trouble.DAMAGED)
+                raise self._failed("the index is not complete", FailureCode.DAMAGED)
             for blocks in (folder.index, folder.blocks, folder.corrupt):
                 blocks &= needed
             self._storage.watch.pruned(folder, self._caller)
@@ -238,24 +238,24 @@ class Restic:
         if storage.has(Fault.HANGS):
             storage.watch.failed(caller)
             caller.wait(STALL_SECONDS)
-            raise self._failed(f"no answer within {STALL_SECONDS:g} s", Trouble.UNREACHABLE)
+            raise self._failed(f"no answer within {STALL_SECONDS:g} s", FailureCode.UNREACHABLE)
         if storage.has(Fault.REFUSES):
-            raise self._failed("connection refused", Trouble.UNREACHABLE)
+            raise self._failed("connection refused", FailureCode.UNREACHABLE)
         if writes and storage.has(Fault.FULL):
-            raise self._failed("no space left on device", Trouble.FULL)
+            raise self._failed("no space left on device", FailureCode.FULL)
 
     def _opened(self) -> Folder:
         folder = self._storage.folders.get(self.folder)
         if folder is None:
-            raise self._failed("unable to open config file", Trouble.UNREACHABLE)
+            raise self._failed("unable to open config file", FailureCode.UNREACHABLE)
         if folder.password != self._caller.password:
-            raise self._failed("wrong password or no key found", Trouble.WRONG_PASSWORD)
+            raise self._failed("wrong password or no key found", FailureCode.WRONG_PASSWORD)
         return folder
 
     def _snapshot(self, folder: Folder, id_: str) -> Saved:
         for saved in folder.with_ids([id_]):
             return saved
-        raise self._failed(f"no snapshot {id_[:8]}", Trouble.NO_SUCH_BACKUP)
+        raise self._failed(f"no snapshot {id_[:8]}", FailureCode.NO_SUCH_BACKUP)
 
     @contextmanager
     def _locked(self, exclusive: bool, writes: bool = False) -> Iterator[Folder]:
@@ -263,7 +263,7 @@ class Restic:
         folder, deadline = self._opened(), self._storage.clock.now + LOCK_SECONDS
         while any(other.alive and (exclusive or alone) for other, alone in folder.locks):
             if self._storage.clock.now >= deadline:
-                raise self._failed("repository is already locked", Trouble.LOCKED)
+                raise self._failed("repository is already locked", FailureCode.LOCKED)
             self._caller.wait(2.0)
         lock = (self._caller, exclusive)
         folder.locks.append(lock)
@@ -273,7 +273,7 @@ class Restic:
         finally:
             folder.locks.remove(lock)
 
-    def _failed(self, text: str, trouble: Trouble) -> Failed:
+    def _failed(self, text: str, trouble: FailureCode) -> Failed:
         self._storage.watch.failed(self._caller)
         return Failed(f"restic: {text}", trouble)
 
@@ -299,4 +299,4 @@ class AtOnce:
         """No time passes."""
 
     def freeze(self, lasts: Callable[[], bool]) -> None:
-        raise Failed("it did not answer in time", Trouble.UNREACHABLE)
+        raise Failed("it did not answer in time", FailureCode.UNREACHABLE)

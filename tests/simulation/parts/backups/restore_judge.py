@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from holdfast.agent.backup.rules import caveats
 from holdfast.agent.backup.rules.restoring import TRAILER
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core.records.half_restored import MARKED
+from holdfast.core.records.half_restored import UNKNOWN_BACKUP
 from holdfast.core.records.pods import Pod
 from tests.simulation.parts.backups.data import Content
 from tests.simulation.parts.backups.job import Job
@@ -47,12 +47,15 @@ class RestoreJudge:
 
     def stored(self, before: Mapping[str, Pod], pods: Mapping[str, Pod]) -> None:
         """The records of the instances have changed."""
-        named = (pod for pod in pods.values() if pod.source not in (None, MARKED))
-        sources = {pod.name: self._made[pod.source.snapshot] for pod in named}
+        named = (pod for pod in pods.values() if pod.restore_source not in (None, UNKNOWN_BACKUP))
+        sources = {pod.name: self._made[pod.restore_source.snapshot] for pod in named}
         for name, made in sources.items():
             if volume := volume_of(pods[name]):
                 self._chosen[volume] = made
-        if any(name not in before or before[name].source != pods[name].source for name in sources):
+        if any(
+            name not in before or before[name].restore_source != pods[name].restore_source
+            for name in sources
+        ):
             had = {name: volume_of(pod) for name, pod in before.items()}
             returned = {n for n, pod in pods.items() if volume_of(pod) not in ("", had.get(n))}
             self._judge_choice(sources, returned)

@@ -7,7 +7,7 @@ schedule starts no run after `plan stop`, and does not try again what has killed
 from collections.abc import Callable, Mapping
 
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core.records import runs
+from holdfast.core.records import backup_runs
 from holdfast.state.store import Writes
 from tests.simulation.parts.backups.job import Job
 from tests.simulation.parts.backups.repository_judge import Made
@@ -45,15 +45,15 @@ class RunJudge:
 
     def stored(self, writes: Writes, decided: float) -> None:
         for path, data in writes:
-            if data is not None and path.startswith(runs.RUNS):
-                self._runs_stored(runs.RUN_LOG.from_json(data), decided)
+            if data is not None and path.startswith(backup_runs.BACKUP_RUNS_FOLDER):
+                self._runs_stored(backup_runs.RUN_LOG_CODEC.from_json(data), decided)
         for path, data in writes:
-            if data is not None and path.startswith(runs.results_path(BACK_UP, "")):
-                known = runs.INSTANCE_RESULTS.from_json(data)
+            if data is not None and path.startswith(backup_runs.results_path(BACK_UP, "")):
+                known = backup_runs.INSTANCE_RESULTS_CODEC.from_json(data)
                 for result in known.results:
                     self._result_stored(known.instance, result)
 
-    def _runs_stored(self, log: runs.RunLog, decided: float) -> None:
+    def _runs_stored(self, log: backup_runs.BackupRunLog, decided: float) -> None:
         for run in log.runs:
             if not run.scheduled:
                 self._ordered[log.plan] = run.number
@@ -63,9 +63,9 @@ class RunJudge:
                 if run.scheduled and self.stopped:
                     self._violate("RUN", f"the schedule starts run {run.number} after `plan stop`")
 
-    def _result_stored(self, name: str, result: runs.Result) -> None:
+    def _result_stored(self, name: str, result: backup_runs.BackupResult) -> None:
         self._note(f"a result {result.code}")
-        if result.code is not runs.ResultCode.MADE or (name, result.run) in self.told_made:
+        if result.code is not backup_runs.ResultCode.MADE or (name, result.run) in self.told_made:
             return
         self.told_made.add((name, result.run))
         ids = [

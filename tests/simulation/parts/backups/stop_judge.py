@@ -65,14 +65,17 @@ class StopJudge:
             down = self._down.get(name)
             if down is not None and down.volume != volume_of(pod):
                 del self._down[name]
-            if old is None or old.dead or old.stopping is not None:
+            if old is None or old.dead or old.stop_cause is not None:
                 continue
-            if new and new.id == old.id and has_code(new.stopping, CauseCode.FOR_BACKUP):
+            if new and new.id == old.id and has_code(new.stop_cause, CauseCode.FOR_BACKUP):
                 self._stopped_for_backup(pod, new.id)
-            elif pod.source and volume_of(former) in for_restore and old.running:
-                forced = any(p.source and p.source.snapshot in self.forced for p in pods.values())
+            elif pod.restore_source and volume_of(former) in for_restore and old.running:
+                forced = any(
+                    p.restore_source and p.restore_source.snapshot in self.forced
+                    for p in pods.values()
+                )
                 if not forced and self._serves(old.id):
-                    self._stopped_for_restore(name, pod.source.snapshot)
+                    self._stopped_for_restore(name, pod.restore_source.snapshot)
 
     def _stopped_for_backup(self, pod: Pod, task: str) -> None:
         self._note("a stop for a backup")
@@ -122,4 +125,4 @@ class StopJudge:
 def volume_of(pod: Pod) -> str:
     """Return the id of its first volume, of either kind; "" if it has none."""
     local = (each.id for each in pod.reservation.volumes) if pod.reservation else ()
-    return next(iter((*local, *pod.replicated)), "")
+    return next(iter((*local, *pod.replicated_volume_ids)), "")

@@ -1,8 +1,8 @@
 """SPARED: the only backup is restored while the next one is being made."""
 
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.core import core
-from holdfast.core.backups import deletion, restore_order
+from holdfast.core.backups import deletion, restore_checks
 from tests.simulation.faults import Fault
 from tests.simulation.parts.backups import operator
 from tests.simulation.parts.backups.agent import BackupAgent
@@ -34,7 +34,7 @@ def test_nothing_stops_for_a_backup_that_is_removed_before_the_kill_takes_effect
     outcome = run(SEED, STORY, service="backups")
     assert outcome.violations == ()
     assert "a removal while the kill is under way" in outcome.seen
-    assert f"check-restore ends with {Trouble.NO_SUCH_BACKUP.value}" in outcome.seen
+    assert f"check-restore ends with {FailureCode.NO_SUCH_BACKUP.value}" in outcome.seen
     assert not any("stopping server" in line for line in outcome.trace)
 
 
@@ -47,7 +47,7 @@ def test_it_is_seen_if_the_backup_goes_on(monkeypatch):
 def test_no_restore_begins_while_its_backup_is_being_deleted(monkeypatch):
     story = (STORY[0], Fault(80.0, "backup_delete", 0), Fault(80.1, "backup_restore", 0))
     assert run(SEED, story, service="backups").violations == ()
-    monkeypatch.setattr(restore_order, "being_deleted", lambda *_: "")
+    monkeypatch.setattr(restore_checks, "why_being_deleted", lambda *_: "")
     assert "while it is being deleted" in str(run(SEED, story, service="backups").violations)
 
 

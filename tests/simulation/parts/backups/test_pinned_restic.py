@@ -7,7 +7,7 @@ import pytest
 from holdfast.agent.backup import restic as real
 from holdfast.agent.backup.restic_urls import SHARED
 from holdfast.agent.backup.rules.contents import seconds
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from tests.restics import quick_init, restic  # noqa: F401 (a fixture)
 from tests.simulation.clock import START, Clock
 from tests.simulation.parts.backups import repository as simulated
@@ -114,12 +114,12 @@ def test_a_lost_block_is_stored_again_only_after_a_repair(storages):
 def test_snapshots_have_their_tags_and_a_broken_input_leaves_none(storages):
     def broken():
         yield NEW
-        raise Failed("the command has failed", Trouble.COMMAND_FAILED)
+        raise Failed("the command has failed", FailureCode.COMMAND_FAILED)
 
     for storage in storages:
         assert storage.open().snapshots() is None
         repository, snapshot, _ = with_a_backup(storage)
-        assert trouble_of(repository.save, "data", [], broken()) is Trouble.COMMAND_FAILED
+        assert trouble_of(repository.save, "data", [], broken()) is FailureCode.COMMAND_FAILED
         (listed,) = repository.snapshots()
         assert (listed["id"][: len(snapshot)], listed["tags"]) == (snapshot, ["data", "run=1"])
         assert seconds(listed["time"]) >= START
@@ -131,9 +131,9 @@ def test_snapshots_have_their_tags_and_a_broken_input_leaves_none(storages):
 def test_a_wrong_password_and_a_storage_that_is_away_are_not_an_empty_folder(storages):
     for storage in storages:
         storage.open().create()
-        assert trouble_of(storage.open("wrong").snapshots) is Trouble.WRONG_PASSWORD
+        assert trouble_of(storage.open("wrong").snapshots) is FailureCode.WRONG_PASSWORD
         storage.go_away()
-        assert trouble_of(storage.open().snapshots) is Trouble.UNREACHABLE
+        assert trouble_of(storage.open().snapshots) is FailureCode.UNREACHABLE
 
 
 @pytest.mark.slow
@@ -157,7 +157,7 @@ def test_a_snapshot_that_lacks_a_block_cannot_be_read_and_stops_prune(storages):
         storage.lose(block)
         assert repository.has_blocks(damaged), "it looks only at the index"
         repository.repair()
-        assert trouble_of(read, repository, damaged) is Trouble.DAMAGED
+        assert trouble_of(read, repository, damaged) is FailureCode.DAMAGED
         assert not repository.is_whole()
         trouble_of(repository.prune)
         repository.forget([damaged])
@@ -171,7 +171,7 @@ def test_a_read_fails_at_a_block_that_only_the_index_has(storages):
     for storage in storages:
         repository, damaged, block = with_a_backup(storage)
         storage.lose(block)
-        assert trouble_of(read, repository, damaged) is Trouble.DAMAGED
+        assert trouble_of(read, repository, damaged) is FailureCode.DAMAGED
 
 
 @pytest.mark.slow

@@ -8,10 +8,10 @@ import pytest
 
 from holdfast.agent.backup.rules import backing_up, damage, method, restoring, retention, upkeep
 from holdfast.agent.backup.rules.contents import Stored
-from holdfast.agent.backup.rules.trouble import Failed
-from holdfast.core.backups import choice, limits, run_orders, tries
-from holdfast.core.backups.checks import Answer, BackupChecks, Verdict
-from holdfast.core.backups.restore_order import RestoreOrders
+from holdfast.agent.backup.rules.failure_codes import Failed
+from holdfast.core.backups import choice, limits, run_commands, tries
+from holdfast.core.backups.checks import BackupCheckAnswer, BackupChecks, BackupCheckStatus
+from holdfast.core.backups.restore_checks import RestoreChecker
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.launch import backup_facts
 from holdfast.core.plans import actions
@@ -88,31 +88,31 @@ def leaves_the_deadline_to_the_task(patch):
 
 
 def stops_without_a_check(patch):
-    patch.setattr(BackupChecks, "answer", lambda *_, **__: Answer(Verdict.YES))
+    patch.setattr(BackupChecks, "ask", lambda *_, **__: BackupCheckAnswer(BackupCheckStatus.YES))
 
 
 def restores_without_a_check(patch):
-    patch.setattr(RestoreOrders, "_check_on_agents", lambda *_: [])
+    patch.setattr(RestoreChecker, "_check_on_agents", lambda *_: [])
 
 
 def joins_the_run_that_is_under_way(patch):
-    right = run_orders.start_run
+    right = run_commands.start_run
 
     def start_run(book, *arguments):
         latest = book.log.latest
         return latest if latest is not None and not latest.ended else right(book, *arguments)
 
-    patch.setattr(run_orders, "start_run", start_run)
+    patch.setattr(run_commands, "start_run", start_run)
 
 
 def takes_any_success_for_a_backup(patch):
     right = tries.backup_end
-    patch.setattr(tries, "backup_end", lambda task: right(task)._replace(made=True))
+    patch.setattr(tries, "backup_end", lambda task: right(task)._replace(made_backup=True))
 
 
 def waits_for_an_instance_that_hangs(patch):
     patch.setattr(limits, "timeout", lambda backup, stops: 60.0 if stops else 86_400.0)
-    patch.setattr(limits, "turn_passes", lambda *_: math.inf)
+    patch.setattr(limits, "turn_passes_at", lambda *_: math.inf)
 
 
 def tries_again_what_killed_the_server(patch):
@@ -121,9 +121,9 @@ def tries_again_what_killed_the_server(patch):
 
 def schedules_after_a_stop(patch):
     def suspend(book, how):
-        book.ledger.put_orders(replace(book.orders, interrupted=True))
+        book.ledger.put_plan_overrides(replace(book.overrides, interrupted=True))
 
-    patch.setattr(run_orders, "_suspend", suspend)
+    patch.setattr(run_commands, "_suspend", suspend)
 
 
 def reads_only_the_last_part_that_is_due(patch):
@@ -160,7 +160,7 @@ def does_not_count_what_restore_reads(patch):
 
 
 def keeps_for_each_instance_alone(patch):
-    patch.setattr(backup_facts, "whole_runs", lambda log, own, others: [])
+    patch.setattr(backup_facts, "runs_to_keep", lambda log, own, others: [])
 
 
 def takes_a_killed_server_for_a_stopped_one(patch):
@@ -182,7 +182,7 @@ def asks_member_after_the_stop(patch):
 
 
 def prepares_restored_volumes(patch):
-    patch.setattr(actions, "is_spared", lambda *_: False)
+    patch.setattr(actions, "is_done_without_launch", lambda *_: False)
 
 
 def looks_only_at_the_count_of_the_named_backup(patch):

@@ -6,7 +6,7 @@ import pytest
 
 from holdfast.agent.backup.rules import damage
 from holdfast.core.backups import runner
-from holdfast.core.conditions.summary import conditions
+from holdfast.core.conditions.summary import all_conditions
 from tests.simulation.faults import Fault
 from tests.simulation.parts.backups.faults import DEPLOYED
 from tests.simulation.parts.backups.services import BACK_UP
@@ -81,7 +81,7 @@ def test_a_restarted_server_starts_before_the_check_of_its_backup():
 def test_backups_are_due_from_the_deployment_on_if_the_scheduler_ends_right_after_it():
     with quiet():
         world = scenario_of(SCHEDULED, "backups").world(SCHEDULED)
-        world.clock.run_until(60.0, done=lambda: world.newest.ledger.deployed)
+        world.clock.run_until(60.0, done=lambda: world.newest.ledger.deployed_config_id)
     assert any(path.endswith(f"backups/{BACK_UP}") for path in world.records.raw)
 
 
@@ -93,7 +93,7 @@ def test_an_instance_is_down_if_its_agent_is_lost_between_a_stop_and_the_next_st
         world.master.drain(world.agents[0])  # so that no offer starts the next task
         world.agents[0].power_off()
         world.clock.run_until(world.clock.now + 100.0)
-    assert "db-0 is down: Mesos has lost its agent" in str(conditions(world.newest.view))
+    assert "db-0 is down: Mesos has lost its agent" in str(all_conditions(world.newest.view))
 
 
 def since_the_restore(service, faults):
@@ -116,7 +116,7 @@ def test_a_replicated_volume_that_is_left_in_this_step_has_not_been_left_since_1
     story = "70:backup_now:0,170:replace_empty:0,170:backup_now:0"
     world = briefly(2, story, 10.0, "mixed of backups replicated")
     assert not world.judge.violations
-    assert "db-0 was replaced with empty volumes" in str(conditions(world.newest.view))
+    assert "db-0 was replaced with empty volumes" in str(all_conditions(world.newest.view))
 
 
 def test_a_server_that_stopped_for_its_backup_waits_for_the_storage_of_its_volume():
@@ -133,7 +133,7 @@ def test_an_instance_that_gets_a_snapshot_before_its_empty_volume_is_not_said_to
     assert not world.judge.violations
     assert re.search("an EMPTY volume.*db-1 starts on a copy", " ".join(world.trace))
     assert not any("This gives up" in line for line in world.trace)
-    assert not conditions(world.newest.view)
+    assert not all_conditions(world.newest.view)
 
 
 def test_a_replacement_that_gets_its_volume_back_does_not_prepare_it_again():

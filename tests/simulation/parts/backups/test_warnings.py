@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.backups import changed_secrets, restore_order
+from holdfast.core.backups import changed_secrets, restore_checks
 from tests.simulation.faults import Fault
 from tests.simulation.parts.backups import services
 from tests.simulation.parts.backups.faults import DEPLOYED
@@ -36,11 +36,11 @@ def play(seed, *story):
 
 
 def compares_no_sizes(patch):
-    patch.setattr(restore_order, "too_small", lambda *_, **__: "")
+    patch.setattr(restore_checks, "check_backup_fits", lambda *_, **__: "")
 
 
 def takes_the_present_secret_for_that_of_the_backup(patch):
-    patch.setattr(changed_secrets, "number_at", lambda versions, at: versions[-1].number)
+    patch.setattr(changed_secrets, "secret_version_at", lambda versions, at: versions[-1].number)
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,6 @@
 """Machines are cloned or renamed, and the operator decides about the duplicates."""
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from tests.simulation.agent import Agent
 from tests.simulation.victims import chosen, seconds_of
 from tests.simulation.world import World
@@ -63,12 +63,12 @@ def rename(world: World, pick: int) -> None:
 
 def destroy_duplicate(world: World, pick: int) -> None:
     if id_ := chosen(sorted(world.newest.view.duplicates), pick):
-        world.order(od.Verb.VOLUMES_DESTROY, id_)
+        world.order(od.CommandVerb.VOLUMES_DESTROY, id_)
 
 
 def use_duplicate(world: World, pick: int) -> None:
     if id_ := chosen(sorted(world.newest.view.duplicates), pick):
-        world.order(od.Verb.VOLUMES_RESTORE, id_)
+        world.order(od.CommandVerb.VOLUMES_RESTORE, id_)
 
 
 OF_CLONES = {each.__name__: each for each in (clone, original_off, destroy_duplicate)}

@@ -41,7 +41,7 @@ class CloneJudge(Judge):
         super().look()
         while self._passed_over:
             id_, view = self._passed_over.pop(), self.schedulers[-1].view
-            if id_ in view.duplicates and id_ not in view.intents:
+            if id_ in view.duplicates and id_ not in view.destroy_intents:
                 self.violate("DUPLICATE", f"an instance starts empty while {id_} has its volumes")
 
     def destroying(self, volume_id: str) -> None:

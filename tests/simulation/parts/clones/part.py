@@ -2,9 +2,9 @@
 
 from types import MappingProxyType
 
-from holdfast.core import orders as od
-from holdfast.core.conditions.codes import Code
-from holdfast.core.errors import Outcome
+from holdfast.core import operator_commands as od
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.errors import CommandOutcome
 from holdfast.core.events import AgentsJoined
 from holdfast.engine.agent_watch import EVERY_SECONDS
 from tests.simulation.part import Part
@@ -50,7 +50,7 @@ class Clones(Part):
 
     def note_order(self, view, verb, target, answer) -> None:
         """An order counts for the machine that the operator was shown with that name."""
-        if verb not in (od.Verb.VOLUMES_DESTROY, od.Verb.VOLUMES_RESTORE):
+        if verb not in (od.CommandVerb.VOLUMES_DESTROY, od.CommandVerb.VOLUMES_RESTORE):
             return
         if (duplicate := view.duplicates.get(target)) is not None:
             agent_id, ids = duplicate.host.agent_id, duplicate.resource_ids
@@ -64,14 +64,14 @@ class Clones(Part):
         (agent,) = (each for each in self.world.agents if each.number == number)
 
         def answered(reply) -> None:
-            if reply.result().outcome is Outcome.DONE:
+            if reply.result().outcome is CommandOutcome.DONE:
                 agent.unnamed -= ids
                 self.seen.add("a duplicate is used")
                 for id_ in volumes:  # the operator has chosen the volumes of that machine
                     for service in self.world.services:
                         service.judge._data.pop(id_, None)
 
-        if verb is od.Verb.VOLUMES_RESTORE:
+        if verb is od.CommandVerb.VOLUMES_RESTORE:
             answer.add_done_callback(answered)
             return
         agent.unnamed -= ids  # the order may be stored without an answer
@@ -94,12 +94,12 @@ class Clones(Part):
         for _, duplicate in self._duplicates():
             if duplicate.id == words[-1]:
                 is_renamed = duplicate.host.hostname.startswith("renamed-")
-                is_offered = bool(found.remedies) and found.code is Code.VOLUME_MISMATCH
+                is_offered = bool(found.remedies) and found.code is ConditionCode.VOLUME_MISMATCH
                 return (is_renamed or is_offered) == (words[1] == "restore")
         return None
 
     def missing(self):
-        return [f"{each.where} has {each.id}" for _, each in self._duplicates()]
+        return [f"{each.host_label} has {each.id}" for _, each in self._duplicates()]
 
     def prove(self) -> None:
         """A brief run, too, leaves the scheduler the time to find the last clone."""

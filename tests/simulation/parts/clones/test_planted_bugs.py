@@ -18,17 +18,17 @@ def compares_only_host_names(patch):
 
 
 def overlooks_retired_volumes(patch):
-    record_of = duplicates.Duplicates._record_of
+    record_of = duplicates.DuplicateTracker._original_of
 
     def unless_retired(self, resource):
-        is_retired = resource.labels.get("resource_id") in self._ledger.index.left
+        is_retired = resource.labels.get("resource_id") in self._ledger.index.retired_by_resource
         return None if is_retired else record_of(self, resource)
 
-    patch.setattr(duplicates.Duplicates, "_record_of", unless_retired)
+    patch.setattr(duplicates.DuplicateTracker, "_original_of", unless_retired)
 
 
 def replaces_despite_a_duplicate(patch):
-    patch.setattr(duplicates.Duplicates, "advice", lambda self: {})
+    patch.setattr(duplicates.DuplicateTracker, "advice_by_instance", lambda self: {})
 
 
 PLANTED = [

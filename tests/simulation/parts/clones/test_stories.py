@@ -3,9 +3,9 @@
 import pytest
 
 from holdfast.core.conditions import summary
-from holdfast.core.conditions.codes import CRITICAL, WARNING, Code
-from holdfast.core.errors import Outcome
-from holdfast.core.orders import Verb
+from holdfast.core.conditions.codes import CRITICAL, WARNING, ConditionCode
+from holdfast.core.errors import CommandOutcome
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.rebuild.choices import CannotRebuild, Choices
 from holdfast.rebuild.cluster import parse_cluster
 from holdfast.rebuild.framework import rebuild
@@ -48,8 +48,10 @@ class Cloned:
         return [agent for agent, executor in executors if executor.pod == "db-0"]
 
     def condition(self):
-        found = summary.conditions(self.view)
-        return next((each for each in found if each.code is Code.RESERVATION_DUPLICATED), None)
+        found = summary.all_conditions(self.view)
+        return next(
+            (each for each in found if each.code is ConditionCode.RESERVATION_DUPLICATED), None
+        )
 
     def rebuilt(self):
         world = self.world
@@ -70,11 +72,11 @@ def test_an_idle_scheduler_reports_the_clone_until_its_duplicate_is_destroyed(cl
     condition = cloned.condition()
     assert (condition.severity, condition.subject.name) == (WARNING, cloned.clone.hostname)
     assert f"`holdfast volumes destroy {cloned.id}`" in condition.text
-    assert cloned.order(Verb.VOLUMES_DESTROY, cloned.id).outcome is Outcome.DONE
+    assert cloned.order(CommandVerb.VOLUMES_DESTROY, cloned.id).outcome is CommandOutcome.DONE
     assert cloned.clone.total == cloned.clone._fresh()
     assert cloned.volume in cloned.original.volumes
     assert not cloned.view.duplicates
-    assert not cloned.view.intents
+    assert not cloned.view.destroy_intents
 
 
 def test_the_condition_ends_when_the_clone_is_turned_off(cloned):
@@ -88,7 +90,7 @@ def test_the_instance_waits_for_its_host_also_after_a_takeover(cloned):
     cloned.world.newest.die()
     cloned.wait(200.0)
     assert cloned.hosts_of_db_0() == []
-    assert summary.conditions(cloned.view)[0] == cloned.condition()
+    assert summary.all_conditions(cloned.view)[0] == cloned.condition()
     assert cloned.condition().severity is CRITICAL
     cloned.original.power_on(new_id=True)
     cloned.wait(60.0)
@@ -96,8 +98,8 @@ def test_the_instance_waits_for_its_host_also_after_a_takeover(cloned):
 
 
 def test_the_duplicate_is_not_used_while_the_original_runs(cloned):
-    reply = cloned.order(Verb.VOLUMES_RESTORE, cloned.id)
-    assert reply.outcome is Outcome.CONFLICT
+    reply = cloned.order(CommandVerb.VOLUMES_RESTORE, cloned.id)
+    assert reply.outcome is CommandOutcome.CONFLICT
     assert f"db-0 still runs on {cloned.original.hostname}" in reply.body["message"]
 
 
@@ -105,7 +107,7 @@ def test_after_the_choice_of_the_clone_the_original_is_the_duplicate(cloned):
     cloned.world.judge.only = ()  # the other judges take the data of both hosts for the same
     cloned.original.cut_off()
     cloned.wait(100.0)
-    assert cloned.order(Verb.VOLUMES_RESTORE, cloned.id).outcome is Outcome.DONE
+    assert cloned.order(CommandVerb.VOLUMES_RESTORE, cloned.id).outcome is CommandOutcome.DONE
     assert cloned.hosts_of_db_0() == [cloned.original, cloned.clone]
     cloned.original.join(reset=True)
     cloned.wait(30.0)
@@ -117,8 +119,8 @@ def test_after_the_choice_of_the_clone_the_original_is_the_duplicate(cloned):
 
 
 def test_a_retired_volume_is_destroyed_only_on_its_recorded_host(cloned):
-    cloned.order(Verb.POD_REPLACE, "db-0", empty=("db-0",))
-    cloned.order(Verb.VOLUMES_DESTROY, cloned.volume)
+    cloned.order(CommandVerb.POD_REPLACE, "db-0", empty=("db-0",))
+    cloned.order(CommandVerb.VOLUMES_DESTROY, cloned.volume)
     cloned.wait(60.0)
     assert cloned.volume not in cloned.original.volumes
     assert cloned.volume in cloned.clone.volumes
@@ -157,15 +159,17 @@ def test_the_original_is_not_destroyed_while_the_recorded_host_has_older_data(cl
     cloned.wait(120.0)
     cloned.original.power_off()
     cloned.wait(100.0)
-    assert cloned.order(Verb.VOLUMES_RESTORE, cloned.id).outcome is Outcome.DONE
+    assert cloned.order(CommandVerb.VOLUMES_RESTORE, cloned.id).outcome is CommandOutcome.DONE
     cloned.original.power_on(new_id=True)
     cloned.wait(60.0)
     (original,) = cloned.view.duplicates
-    assert cloned.order(Verb.VOLUMES_DESTROY, original).outcome is Outcome.CONFLICT
+    assert cloned.order(CommandVerb.VOLUMES_DESTROY, original).outcome is CommandOutcome.CONFLICT
     assert cloned.condition() is None
-    (mismatch,) = (c for c in summary.conditions(cloned.view) if c.code is Code.VOLUME_MISMATCH)
+    (mismatch,) = (
+        c for c in summary.all_conditions(cloned.view) if c.code is ConditionCode.VOLUME_MISMATCH
+    )
     assert f"other copy, which {cloned.original.hostname} has" in mismatch.remedies[1].text
-    assert cloned.order(Verb.VOLUMES_RESTORE, original).outcome is Outcome.DONE
+    assert cloned.order(CommandVerb.VOLUMES_RESTORE, original).outcome is CommandOutcome.DONE
     cloned.wait(300.0)
     assert cloned.hosts_of_db_0() == [cloned.original]
     assert not cloned.view.pods["db-0"].wrong_volumes

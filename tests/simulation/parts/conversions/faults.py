@@ -2,9 +2,9 @@
 
 import random
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.records.causes import CauseCode
-from holdfast.core.records.moves import BEFORE_SWITCH
+from holdfast.core.records.moves import PHASES_BEFORE_SWITCH
 from holdfast.service.volume_kinds import LOCAL
 from tests.simulation.faults import Fault, host_of, switched_on
 from tests.simulation.parts.moves import faults as of_moves
@@ -28,40 +28,44 @@ def pod_convert(world: World, pick: int) -> None:
     name = chosen(world.pod_names(), pick)
     to = host_of(world, name) if pick % 7 == 6 else ""
     world.order(
-        od.Verb.POD_MOVE, name, storage=world.conversions.wanted, to=to, **of_moves._limits(pick)
+        od.CommandVerb.POD_MOVE,
+        name,
+        storage=world.conversions.wanted,
+        to=to,
+        **of_moves._limits(pick),
     )
 
 
 def convert(world: World, pick: int) -> None:
     """Mostly the operator lets a move end before svc.yml changes again."""
     moves = world.judge.moves.values()
-    if pick % 4 == 3 or not any(move.phase in BEFORE_SWITCH for move in moves):
+    if pick % 4 == 3 or not any(move.phase in PHASES_BEFORE_SWITCH for move in moves):
         other_storage(world, pick)
     world.clock.after(3.0, lambda: world.is_healed or pod_convert(world, pick))
 
 
 def stop_and_convert(world: World, pick: int) -> None:
     if host := host_of(world, chosen(world.pod_names(), pick)):
-        world.order(od.Verb.MAINTENANCE_START, host)
+        world.order(od.CommandVerb.MAINTENANCE_START, host)
         world.clock.after(10.0, lambda: world.is_healed or convert(world, pick))
 
 
-def _of_image(verb: od.Verb, code: CauseCode) -> of_storage.Switch:
+def _of_image(verb: od.CommandVerb, code: CauseCode) -> of_storage.Switch:
     def fault(world: World, pick: int) -> None:
         volumes = world.newest.view.replicas.volumes.values()
         ids = sorted(v.id for v in volumes if v.left is not None and v.left.reason.code is code)
         if id_ := chosen(ids, pick):
-            more = {"force": pick % 2 == 1} if verb is od.Verb.VOLUMES_RESTORE else {}
+            more = {"force": pick % 2 == 1} if verb is od.CommandVerb.VOLUMES_RESTORE else {}
             world.order(verb, id_, **more)
 
     return fault
 
 
 ORDERS = of_storage._named(other_storage, pod_convert, convert, stop_and_convert) | {
-    "return_to_image": _of_image(od.Verb.VOLUMES_RESTORE, CauseCode.MOVED),
-    "destroy_image": _of_image(od.Verb.VOLUMES_DESTROY, CauseCode.MOVED),
-    "restore_half_image": _of_image(od.Verb.VOLUMES_RESTORE, CauseCode.HALF_COPY),
-    "destroy_half_image": _of_image(od.Verb.VOLUMES_DESTROY, CauseCode.HALF_COPY),
+    "return_to_image": _of_image(od.CommandVerb.VOLUMES_RESTORE, CauseCode.MOVED),
+    "destroy_image": _of_image(od.CommandVerb.VOLUMES_DESTROY, CauseCode.MOVED),
+    "restore_half_image": _of_image(od.CommandVerb.VOLUMES_RESTORE, CauseCode.HALF_COPY),
+    "destroy_half_image": _of_image(od.CommandVerb.VOLUMES_DESTROY, CauseCode.HALF_COPY),
 }
 OF_AGENTS = ("power_lost", "frozen", "cut_from_storage", "no_driver", "attach_stalls")
 OF_STORAGE = (

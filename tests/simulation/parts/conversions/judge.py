@@ -31,7 +31,7 @@ class ConversionJudge(StorageJudge, MoveJudge):
 
     def _note_work(self, pod) -> None:
         super()._note_work(pod)
-        self._had.update(pod.replicated)
+        self._had.update(pod.replicated_volume_ids)
 
     def mounted(self, executor: Executor, mounts: Sequence[Mount]) -> None:
         """Each image has what was synced to it. `starts` judges which volume is the right one."""

@@ -1,7 +1,7 @@
 """Instances change between local and replicated volumes. It needs `Moves` and `Storage`."""
 
-from holdfast.core import orders as od
-from holdfast.core.records.moves import ENDED, MovePhase
+from holdfast.core import operator_commands as od
+from holdfast.core.records.moves import ENDED_MOVE_PHASES, MovePhase
 from holdfast.service.volume_kinds import LOCAL, storages_of
 from tests.simulation.part import Part
 from tests.simulation.parts.conversions.faults import ORDERS
@@ -25,7 +25,7 @@ class Conversions(Part):
     def stored(self, writes, pods) -> None:
         for name, move in self.judge.moves.items():
             if move.storage and move.phase is MovePhase.SWITCHED is not self._phases.get(name):
-                was = "replicated" if pods[name].replicated else LOCAL
+                was = "replicated" if pods[name].replicated_volume_ids else LOCAL
                 way = f"{was} to {'replicated' if move.images else LOCAL}"
                 self.seen.add(way)
                 self.judge.counts[way] += 1
@@ -50,18 +50,22 @@ class Conversions(Part):
         if not (moves.has_target("db-0") and moves.pauses.is_calm()) or self.world._missing():
             return
         self.log("-- a conversion without faults --")
-        storage = LOCAL if pod.replicated else STORAGE
+        storage = LOCAL if pod.replicated_volume_ids else STORAGE
         self.ask_for(storage)
         self.clock.run_until(self.clock.now + 10.0)
-        answer, last = self.world.order(od.Verb.POD_MOVE, "db-0", storage=storage), None
+        answer, last = self.world.order(od.CommandVerb.POD_MOVE, "db-0", storage=storage), None
 
         def ended() -> bool:
             nonlocal last
             last = self.judge.moves.get("db-0")
-            return not scheduler.alive or (answer.done() and (not last or last.phase in ENDED))
+            return not scheduler.alive or (
+                answer.done() and (not last or last.phase in ENDED_MOVE_PHASES)
+            )
 
         self.clock.run_until(self.clock.now + CALM_SECONDS, done=ended)
-        is_converted = bool(self.judge.plans.pods["db-0"].replicated) != bool(pod.replicated)
+        is_converted = bool(self.judge.plans.pods["db-0"].replicated_volume_ids) != bool(
+            pod.replicated_volume_ids
+        )
         if scheduler.alive and not (is_converted and last.phase is MovePhase.DONE):
             told = answer.result().body["message"], last and last.message
             self.judge.violate("CALM", f"nothing fails, and db-0 is not converted: {told}")

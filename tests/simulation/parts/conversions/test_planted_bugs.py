@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.core.records import kept_kind
+from holdfast.core.records import kept_volume_kind
 from holdfast.core.replicated import changes, runner
 from holdfast.core.volumes import give_back
 from tests.simulation.parts.conversions.stories import CONVERT, story
@@ -15,19 +15,19 @@ from tests.simulation.stamps import Stamps
 
 
 def takes_the_kind_of_svc_yml(patch):
-    patch.setattr(kept_kind, "with_kept_kind", lambda spec, pod, known: spec)
+    patch.setattr(kept_volume_kind, "with_present_volume_kind", lambda spec, pod, known: spec)
 
 
 def leaves_the_half_copy(patch):
-    patch.setattr(changes, "given_up", lambda ledger, volume: volume)
+    patch.setattr(changes, "marked_if_abandoned", lambda ledger, volume: volume)
 
 
 def destroys_the_source(patch):
     def brought_up_to_date(ledger, volume, now):
-        volume = changes.brought_up_to_date(ledger, volume, now)
+        volume = changes.refreshed_record(ledger, volume, now)
         return replace(volume, destroy=True) if volume.left and volume.used else volume
 
-    patch.setattr(runner, "brought_up_to_date", brought_up_to_date)
+    patch.setattr(runner, "refreshed_record", brought_up_to_date)
 
 
 def starts_on_the_half_copy(patch):
@@ -35,7 +35,7 @@ def starts_on_the_half_copy(patch):
 
 
 def ignores_a_later_image(patch):
-    patch.setattr(runner, "why_in_doubt", lambda ledger, name, spec: None)
+    patch.setattr(runner, "why_newest_data_may_be_elsewhere", lambda ledger, name, spec: None)
 
 
 PLANTED = [

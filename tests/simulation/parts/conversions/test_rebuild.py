@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.replicated import runner
 from holdfast.rebuild.choices import Choices
 from holdfast.rebuild.cluster import parse_cluster
@@ -30,7 +30,7 @@ def converting():
     wait(world, 35)
     world.conversions.ask_for(STORAGE)
     wait(world, 5)
-    world.order(od.Verb.POD_MOVE, "db-0", storage=STORAGE)
+    world.order(od.CommandVerb.POD_MOVE, "db-0", storage=STORAGE)
     return world
 
 
@@ -67,11 +67,11 @@ def test_a_converted_instance_that_runs_keeps_its_replicated_volume():
 def test_a_converted_instance_that_is_down_waits_until_a_volume_is_named():
     world = converting()
     wait(world, 90)
-    (image,) = world.newest.view.pods["db-0"].replicated
+    (image,) = world.newest.view.pods["db-0"].replicated_volume_ids
     rebuilt(world, stopped=True)
     assert serving(world) == []
     assert f"`holdfast volumes restore {image}`" in world.newest.view.explanations["db-0"].reason
-    world.order(od.Verb.VOLUMES_RESTORE, image)
+    world.order(od.CommandVerb.VOLUMES_RESTORE, image)
     wait(world, 90)
     assert serving(world) == [False]
 
@@ -83,7 +83,7 @@ def before_the_way_back():
     wait(world, 35)
     world.conversions.ask_for(OTHER)
     wait(world, 5)
-    world.order(od.Verb.POD_MOVE, "db-0", storage=OTHER)
+    world.order(od.CommandVerb.POD_MOVE, "db-0", storage=OTHER)
     wait(world, 90)
     world.conversions.ask_for(STORAGE)
     wait(world, 30)
@@ -93,16 +93,19 @@ def before_the_way_back():
 @pytest.mark.slow
 def test_an_instance_is_found_in_another_class_than_svc_yml_names():
     world = before_the_way_back()
-    (id_,) = world.newest.view.pods["db-0"].replicated
+    (id_,) = world.newest.view.pods["db-0"].replicated_volume_ids
     rebuilt(world, stopped=True)
     view = world.newest.view
-    assert (view.pods["db-0"].replicated, view.replicas.volumes[id_].storage) == ((id_,), OTHER)
+    assert (view.pods["db-0"].replicated_volume_ids, view.replicas.volumes[id_].storage) == (
+        (id_,),
+        OTHER,
+    )
     assert serving(world) == [False]
 
 
 @pytest.mark.slow
 def test_without_that_search_the_judge_finds_lost_writes(monkeypatch):
-    monkeypatch.setattr(runner, "classes_of", lambda service, classes: set())
+    monkeypatch.setattr(runner, "allowed_storage_classes", lambda service, classes: set())
     world = before_the_way_back()
     rebuilt(world, True, lambda world, seconds: world.clock.run_until(world.clock.now + seconds))
     assert any(text.startswith("WRITES:") for text in world.judge.violations)
@@ -122,8 +125,8 @@ def test_a_half_copy_is_kept_and_not_started_on(stopped):
         reason = world.newest.view.explanations["db-0"].reason
         assert source.id in reason
         assert copy.id not in reason
-        world.order(od.Verb.VOLUMES_RESTORE, source.id)
-    world.order(od.Verb.PLAN_CONTINUE, "deploy")  # db-0 was launched with the former svc.yml
+        world.order(od.CommandVerb.VOLUMES_RESTORE, source.id)
+    world.order(od.CommandVerb.PLAN_CONTINUE, "deploy")  # db-0 was launched with the former svc.yml
     _end_executors(world)
     wait(world, 90)
     assert serving(world) == [True]

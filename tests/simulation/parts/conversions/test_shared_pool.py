@@ -11,13 +11,13 @@ SERVICE = "conversions of replicated"
 
 
 def test_a_destroyed_volume_is_not_taken_for_one_of_another_installation(monkeypatch):
-    foreign, answered = set(), StorageRunner.answered
+    foreign, answered = set(), StorageRunner.on_response
 
     def note_foreign(runner, event, now):
         answered(runner, event, now)
-        foreign.update(runner._records.now.foreign())
+        foreign.update(runner._records.snapshot.unrecorded_images())
 
-    monkeypatch.setattr(StorageRunner, "answered", note_foreign)
+    monkeypatch.setattr(StorageRunner, "on_response", note_foreign)
     world = briefly(1, "35:convert:4,140:destroy_image:0", 60.0, SERVICE)
     assert any("destroyed volume" in line for line in world.trace)
     assert (foreign, world.judge.violations) == (set(), [])

@@ -159,7 +159,7 @@ class DrillExecutor:
         sizes = (
             {v.id: v.size_mb for v in held.reservation.volumes} if held and held.reservation else {}
         )
-        for volume in held.replicated if held else ():
+        for volume in held.replicated_volume_ids if held else ():
             sizes[volume] = self._service.newest.ledger.replicated.volumes[volume].size_mb
         volume = volumes_of(self.executor)[0]
         use = VolumeUse(sizes.get(volume, 100) * percent / 100, 9000.0, 5000.0)

@@ -7,8 +7,8 @@ import random
 from dataclasses import replace
 from functools import partial
 
-from holdfast.core import orders as od
-from holdfast.core.records.drills import Phase
+from holdfast.core import operator_commands as od
+from holdfast.core.records.drills import DrillPhase
 from tests.simulation import faults
 from tests.simulation.faults import Fault
 from tests.simulation.parts.drills.services import DRILLS, OF_WEB
@@ -24,7 +24,7 @@ def run_drill(name, service, pick, deadline=None):
     deadline = deadline or service.clock.now + PATIENCE_SECONDS
     named = () if pick % 2 else tuple(service.pod_names())
     instance = chosen(service.pod_names(), pick // 5) if pick % 5 == 4 else ""
-    answer = service.order(od.Verb.DRILL_RUN, name, only_copy=named, instance=instance)
+    answer = service.order(od.CommandVerb.DRILL_RUN, name, only_copy=named, instance=instance)
 
     def again(told=None):
         body = told.result().body if told else {"obstacle": "not-now"}
@@ -37,11 +37,11 @@ def run_drill(name, service, pick, deadline=None):
 
 def drill_stop(service, pick):
     service.drills.site.judge.disturb(for_good=False)
-    service.order(od.Verb.DRILL_STOP, "")
+    service.order(od.CommandVerb.DRILL_STOP, "")
 
 
 def drill_dismiss(service, pick):
-    service.order(od.Verb.DRILL_DISMISS, "")
+    service.order(od.CommandVerb.DRILL_DISMISS, "")
 
 
 def drills_off(service, pick):
@@ -73,16 +73,18 @@ def web_removed(service, pick):
 
 def _others(service):
     """Return the instances that the last drill has spared, those of the store first."""
-    runs = service.newest.view.drills
+    runs = service.newest.view.drill_runs
     return [name for name in service.pod_names() if not runs or name not in runs[-1].instances]
 
 
 def restart_other(service, pick):
-    service.order(od.Verb.POD_RESTART, chosen(_others(service), pick) or service.pod_names()[0])
+    service.order(
+        od.CommandVerb.POD_RESTART, chosen(_others(service), pick) or service.pod_names()[0]
+    )
 
 
 def pause_last(service, pick):
-    service.order(od.Verb.POD_PAUSE, service.pod_names()[-1])
+    service.order(od.CommandVerb.POD_PAUSE, service.pod_names()[-1])
 
 
 def leader_crashes(service, pick):
@@ -182,7 +184,7 @@ _MEETS_A_DRILL = (
     *("power_loss", "cut_long", "executor_crash", "removed"),
     *("update", "insist", "host_closed", "uninstall", "run_kill-task"),
 )
-PHASES = [phase.value for phase in Phase if phase is not Phase.ENDED]
+PHASES = [phase.value for phase in DrillPhase if phase is not DrillPhase.ENDED]
 _OF_STORAGE = ("fail-over-volume", "restore-backup")
 
 

@@ -9,10 +9,17 @@ from dataclasses import dataclass, field
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.conditions.codes import INFO
-from holdfast.core.conditions.summary import conditions
-from holdfast.core.records.drills import DRILL_RUN, DRILLS, Check, DrillRun, Phase, Result
+from holdfast.core.conditions.summary import all_conditions
+from holdfast.core.records.drills import (
+    DRILL_RUN_CODEC,
+    DRILLS_FOLDER,
+    DrillCheck,
+    DrillPhase,
+    DrillResult,
+    DrillRun,
+)
 from holdfast.service.hosted import split_path
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import Fault
@@ -58,12 +65,14 @@ class Truth:
     @property
     def says_undone(self) -> bool:
         findings = {each.check: each.passed for each in self.run.findings}
-        return findings.get(Check.UNDONE, not self.run.is_running)
+        return findings.get(DrillCheck.UNDONE, not self.run.is_running)
 
     @property
     def gave_up(self) -> bool:
         """Whether the drill leaves its fault to the operator, or went with its service."""
-        return self.service.uninstalling or any(f.check is Check.UNDONE for f in self.run.failures)
+        return self.service.uninstalling or any(
+            f.check is DrillCheck.UNDONE for f in self.run.failures
+        )
 
 
 class MachinesAtTheOrder(Machines):
@@ -126,9 +135,9 @@ class DrillJudge:
             if isinstance(effect, ef.Reply) and effect.id in orders and "drill" in effect.body:
                 self._named[effect.body["drill"]] = frozenset(orders[effect.id].only_copy)
             elif isinstance(effect, ef.Write) and effect.data is not None:
-                truth = self.runs.get(split_path(effect.path)[1].removeprefix(DRILLS))
+                truth = self.runs.get(split_path(effect.path)[1].removeprefix(DRILLS_FOLDER))
                 if truth and framework is self._world.newest.framework:
-                    self._to_be_stored(framework, truth, DRILL_RUN.from_json(effect.data))
+                    self._to_be_stored(framework, truth, DRILL_RUN_CODEC.from_json(effect.data))
 
     def _to_be_stored(self, framework, truth: Truth, run: DrillRun) -> None:
         if truth.run.ordered_at is None and run.ordered_at is not None:
@@ -151,7 +160,7 @@ class DrillJudge:
                 service, truth.run.targets if service is truth.service else ()
             )
             yield from (each.text for each in machines.broken(view.service) if not each.seconds)
-            found = [each for each in conditions(view) if not each.code.startswith("drill-")]
+            found = [each for each in all_conditions(view) if not each.code.startswith("drill-")]
             if truth.run.spec.fault is Fault.FAIL_OVER_VOLUME:  # this very step has taken them down
                 own = [("instance-down", (name,)) for name in truth.run.instances]
                 found = [each for each in found if (each.code, tuple(each.instances)) not in own]
@@ -226,7 +235,7 @@ class DrillJudge:
             run = truth.run
             most = (run.spec.seconds or USUAL_SECONDS) + UNDO_SECONDS
             is_long = truth.ordered is not None and self._clock.now > truth.ordered + most
-            if is_long and run.phase is Phase.FAULT and run.name not in OPEN_ENDED:
+            if is_long and run.phase is DrillPhase.FAULT and run.name not in OPEN_ENDED:
                 self._violate("ENDS", truth, f"is still at its fault after {most} s")
         for truth in filter(None, map(self.runs.get, sorted(self._in_effect()))):
             seconds = truth.run.spec.seconds or USUAL_SECONDS
@@ -244,8 +253,8 @@ class DrillJudge:
 
     def stored(self, service, writes, pods_before) -> None:
         for path, data in writes:
-            if path.startswith(DRILLS) and data is not None:
-                self._stored(service, DRILL_RUN.from_json(data))
+            if path.startswith(DRILLS_FOLDER) and data is not None:
+                self._stored(service, DRILL_RUN_CODEC.from_json(data))
         for truth in filter(None, map(self.runs.get, sorted(self._in_effect()))):
             if service in truth.hit and self._holds(truth):
                 self._judge_stops(truth, service, pods_before)
@@ -300,9 +309,9 @@ class DrillJudge:
             former = before.get(name)
             if former is None or former is pod or name in {*truth.hit[service], *plans.overruled}:
                 continue
-            calm = {t.id for t in former.tasks if t.running and t.ready and not t.stopping}
-            stops = [t for t in pod.tasks if t.id in calm and t.stopping and t.live and t.ready]
-            if any(task.stopping.code in VOLUNTARY for task in stops):
+            calm = {t.id for t in former.tasks if t.running and t.ready and not t.stop_cause}
+            stops = [t for t in pod.tasks if t.id in calm and t.stop_cause and t.live and t.ready]
+            if any(task.stop_cause.code in VOLUNTARY for task in stops):
                 self._violate("STILL", truth, f"has a fault in effect, and {name} is stopped")
 
     # -- verdicts ---------------------------------------------------------------------------------
@@ -315,15 +324,15 @@ class DrillJudge:
         reported = {(run.id, number) for number in _numbers(stretches)}
         read_at = self._clock.now if truth.read_at is None else truth.read_at
         missing = sorted(e[1] for e in reported if store.lost.get(e, read_at + 1) <= read_at)
-        has_read = run.result is Result.PASSED or run.lost is not None
+        has_read = run.result is DrillResult.PASSED or run.lost is not None
         if missing and has_read and not run.lost:
             self._violate("DATA", truth, f"is {run.result} without a loss, and {missing} are lost")
-        if run.lost and run.result is not Result.FAILED:
+        if run.lost and run.result is not DrillResult.FAILED:
             self._violate("DATA", truth, f"has lost writes, and is {run.result}")
         named = [(run.id, number) for number in _numbers(run.lost or ())]
         if wrong := [entry[1] for entry in named if entry not in store.lost]:
             self._violate("NAMED", truth, f"names {wrong[:5]}: not acknowledged, or not lost")
-        if run.result is Result.PASSED:
+        if run.result is DrillResult.PASSED:
             self._judge_the_proof(truth)
         elif not truth.disturbed and self._is_sound(truth) and not missing:
             why = run.failures[0].text if run.failures else run.stopped
@@ -332,7 +341,7 @@ class DrillJudge:
     def _is_sound(self, truth: Truth) -> bool:
         """Return whether the drill has to pass. A fault of seconds may go unnoticed."""
         shape, run = truth.service.drills.shape, truth.run
-        is_refused = shape.check and run.result is Result.STOPPED
+        is_refused = shape.check and run.result is DrillResult.STOPPED
         is_short = 0 < run.spec.seconds < 20 and run.spec.fault is not Fault.WATCH
         in_one_zone = run.spec.fault is Fault.TAKE_ZONE_OUT and _is_crowded(truth.service, run)
         return self._site.has_route and not (is_refused or is_short or in_one_zone)

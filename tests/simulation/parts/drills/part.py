@@ -4,10 +4,10 @@ from dataclasses import replace
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.records.drill_site import DrillSite
 from holdfast.core.records.drills import open_failures
-from holdfast.core.roles.election import Answer
+from holdfast.core.roles.election import RoleAnswer
 from holdfast.core.roles.leaders import listening_tasks
 from holdfast.drills.playground import FAULTS
 from holdfast.notify.message import Status
@@ -46,8 +46,8 @@ class DrillScheduler(Scheduler):
         self._told_of = None
         super().__init__(world, name, start)
         for view in self.engine.view.services.values():
-            if view.drill is not None:
-                site.keepers.follow(self, view.drill.id)
+            if view.running_drill is not None:
+                site.keepers.follow(self, view.running_drill.id)
         self._look_around()
 
     def _follower(self) -> Notifier:
@@ -77,7 +77,9 @@ class DrillScheduler(Scheduler):
             view = self.engine.view.services.get(service.spec.name)
             for spec in view.service.endpoints if view and not service.leaders else ():
                 for name, task in listening_tasks(view.service, view.pods, spec).items():
-                    answer = Answer(name, task.id, service.drills.store.says(task.id), task.running)
+                    answer = RoleAnswer(
+                        name, task.id, service.drills.store.says(task.id), task.running
+                    )
                     self.post(ev.RoleAnswered(service.spec.name, spec.name, answer))
 
     def _send(self, waiting) -> None:
@@ -107,7 +109,7 @@ class DrillScheduler(Scheduler):
             self.post(ev.DrillReported(body[0], decode_report(body[1])))
 
     def _ask(self, question) -> None:
-        if isinstance(question, ef.DrillOrder):
+        if isinstance(question, ef.DrillEffect):
             self._site.judge.ordered(question.id, is_fault=True)
             if isinstance(question, ef.EndScheduler):
                 raise Crash
@@ -164,8 +166,12 @@ class Drills(Part):
 
     def missing(self) -> list[str]:
         view = self.world.newest.view
-        found = [f"the drill {view.drill.name} is {view.drill.phase}"] if view.drill else []
-        found += [f"{run.name} has failed" for run in open_failures(view.drills)]
+        found = (
+            [f"the drill {view.running_drill.name} is {view.running_drill.phase}"]
+            if view.running_drill
+            else []
+        )
+        found += [f"{run.name} has failed" for run in open_failures(view.drill_runs)]
         found += ["drills are scheduled"] if self._is_scheduled() else []
         return found if self.world.leaders else found + removed_leader.missing(self.world)
 
@@ -177,10 +183,14 @@ class Drills(Part):
     def let_go(self) -> None:
         """The operator ends a watch and the schedule, and takes note of failed drills."""
         view = self.world.newest.view
-        if view.drill is not None and view.drill.name == "watch" and view.drill.phase == "fault":
-            self.world.order(od.Verb.DRILL_STOP, "")
-        if open_failures(view.drills):
-            self.world.order(od.Verb.DRILL_DISMISS, "")
+        if (
+            view.running_drill is not None
+            and view.running_drill.name == "watch"
+            and view.running_drill.phase == "fault"
+        ):
+            self.world.order(od.CommandVerb.DRILL_STOP, "")
+        if open_failures(view.drill_runs):
+            self.world.order(od.CommandVerb.DRILL_DISMISS, "")
         if self._is_scheduled() and self.world.newest.alive:
             self.change(hours="")
         if not self.world.leaders:

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.drills import checker, log, prospect, rails, reading, schedule
+from holdfast.core.drills import checker, log, preview, reading, safety_rules, schedule
 from holdfast.core.drills.executors import ExecutorChannel
 from holdfast.core.drills.faults.by_executor import ExecutorFaultDriver
 from holdfast.core.drills.faults.by_scheduler import SchedulerFailoverDriver
@@ -16,9 +16,9 @@ from tests.simulation.parts.drills.stories import story
 
 
 def starts_a_second_drill(patch):
-    real = prospect._obstacles
+    real = preview._obstacles
     patch.setattr(
-        prospect, "_obstacles", lambda *a: (o for o in real(*a) if "one runs at a" not in o.text)
+        preview, "_obstacles", lambda *a: (o for o in real(*a) if "one runs at a" not in o.text)
     )
 
 
@@ -28,16 +28,16 @@ def stores_its_decisions_later(patch):
 
 
 def overlooks_open_conditions(patch):
-    patch.setattr(rails, "busy_service_obstacles", lambda view: iter(()))
+    patch.setattr(safety_rules, "busy_service_obstacles", lambda view: iter(()))
 
 
 def ignores_max_unavailable(patch):
-    patch.setattr(rails, "too_many", lambda *arguments: None)
+    patch.setattr(safety_rules, "find_budget_excess", lambda *arguments: None)
     patch.setattr(Gate, "_why_budget_exceeded", lambda *arguments: "")
 
 
 def hits_an_only_copy(patch):
-    patch.setattr(rails, "only_copies", lambda *arguments, **more: {})
+    patch.setattr(safety_rules, "only_copies", lambda *arguments, **more: {})
 
 
 def goes_on_when_drills_are_off(patch):

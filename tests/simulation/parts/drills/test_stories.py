@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from holdfast.core.records.drills import Check
+from holdfast.core.records.drills import DrillCheck
 from tests.sampling import sample
 from tests.simulation.parts.drills.executors import DrillExecutor
 from tests.simulation.parts.drills.services import DRILLS, SHAPES, Shape
@@ -100,21 +100,21 @@ def test_a_store_that_acknowledges_before_it_syncs_fails_with_the_lost_writes_na
     world = story("60:run_kill-leader:0", "hasty")
     ((id_, truth),) = world.drills.site.judge.runs.items()
     named = {(id_, n) for each in truth.run.lost for n in range(each.first, each.last + 1)}
-    assert (failed(truth.run), world.judge.violations) == ([Check.DATA], [])
+    assert (failed(truth.run), world.judge.violations) == ([DrillCheck.DATA], [])
     assert named == world.drills.store.lost.keys()
 
 
 @long
 def test_copies_in_one_zone_fail_without_a_fault():
     (run,) = runs("60:run_take-zone-out:0", "crowded")
-    assert (failed(run), run.ordered_at) == ([Check.PLACEMENT], None)
+    assert (failed(run), run.ordered_at) == ([DrillCheck.PLACEMENT], None)
 
 
 @pytest.mark.slow
 def test_copies_that_share_a_zone_by_chance_fail_too():
     world = briefly(1055, "70:run_take-zone-out:0", 30.0, "mixed of drills")
     (truth,) = world.drills.site.judge.runs.values()
-    assert (failed(truth.run), world.judge.violations) == ([Check.PLACEMENT], [])
+    assert (failed(truth.run), world.judge.violations) == ([DrillCheck.PLACEMENT], [])
     assert sum(len(a.executors) for a in world.agents if a.zone == truth.run.zone) == 2
 
 
@@ -158,15 +158,15 @@ def test_what_meets_a_drill_does_not_fail_it(what, phase):
 @pytest.mark.parametrize(
     ("trouble", "name", "check"),
     [
-        ("no_route:0", "freeze-task", Check.TOLD),
-        ("pager_down:199", "freeze-task", Check.TOLD),
-        ("drill_dismiss:0", "short-cut", Check.NOTICED),
-        ("cmd_fails:0", "stop-machine", Check.FAULT),
-        ("undo_fails:149", "stop-machine", Check.UNDONE),
+        ("no_route:0", "freeze-task", DrillCheck.TOLD),
+        ("pager_down:199", "freeze-task", DrillCheck.TOLD),
+        ("drill_dismiss:0", "short-cut", DrillCheck.NOTICED),
+        ("cmd_fails:0", "stop-machine", DrillCheck.FAULT),
+        ("undo_fails:149", "stop-machine", DrillCheck.UNDONE),
     ],
 )
 def test_a_check_fails(trouble, name, check):
-    patience = 700.0 if check is Check.UNDONE else 120.0
+    patience = 700.0 if check is DrillCheck.UNDONE else 120.0
     (run,) = runs(f"5:{trouble},50:run_{name}:0", patience=patience)
     assert failed(run) == [check]
 
@@ -210,7 +210,7 @@ def test_an_undo_that_keeps_failing_calls_an_operator():
     world = story("5:undo_fails:149,50:run_stop-machine:0", patience=240.0)
     (run,) = (each.run for each in world.drills.site.judge.runs.values())
     (failure,) = run.failures
-    assert (failure.check, "exit code 1" in failure.text) == (Check.UNDONE, True)
+    assert (failure.check, "exit code 1" in failure.text) == (DrillCheck.UNDONE, True)
     assert failure.at < run.deadline + 70
     paged = [line for line in world.trace if "the pager gets" in line and "[DRILL]" not in line]
     assert any("needs an operator" in line for line in paged), paged

@@ -3,7 +3,7 @@
 import random
 from dataclasses import replace
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.service.model import EncryptionSpec, ServiceSpec
 from tests.simulation.faults import Fault
 from tests.simulation.parts.encryption import faults as of_local
@@ -43,7 +43,7 @@ def lost_folder(world, pick: int) -> None:
     if pod is None or not any(task.available for task in pod.tasks):
         return
     for image in world.storage.cluster.images.values():
-        if id_of(image) in pod.replicated and image.content.policy:
+        if id_of(image) in pod.replicated_volume_ids and image.content.policy:
             image.content.hidden, image.content.policy = image.content.policy, ""
     for agent in world.agents:
         for executor in [each for each in agent.executors.values() if each.pod == pod.name]:
@@ -59,7 +59,7 @@ def shred(world, pick: int) -> None:
 
 def new_key(world, pick: int) -> None:
     world.order(
-        od.Verb.POD_MOVE,
+        od.CommandVerb.POD_MOVE,
         chosen(world.pod_names(), pick),
         storage=world.conversions.wanted,
         force=True,

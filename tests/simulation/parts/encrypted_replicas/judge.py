@@ -3,8 +3,8 @@
 import json
 from collections import defaultdict
 
-from holdfast.core.instances.encryption import EncryptionState, state_of
-from holdfast.core.records.replicated import REPLICATED
+from holdfast.core.instances.encryption import EncryptionState, encryption_state_of
+from holdfast.core.records.replicated import REPLICATED_FOLDER
 from holdfast.secrets.sealing import KEYS
 from holdfast.service.instance_names import type_of
 from holdfast.state.store import Writes
@@ -44,7 +44,7 @@ class KeyJudge:
                 image = self._images().get(id_)
                 if image is not None and image.content.policy and not is_named:
                     self._violate("KEY", f"the key of {id_} is destroyed, and its image is kept")
-            elif path.startswith(REPLICATED) and data is not None and not data["created"]:
+            elif path.startswith(REPLICATED_FOLDER) and data is not None and not data["created"]:
                 asked = (
                     s.encryption_of(type_of(data["pod"]), data["path"]) for s in self._services
                 )
@@ -86,10 +86,10 @@ class KeyJudge:
         copies = world.keys.places.copies()
         for id_, volume in world.newest.view.replicas.volumes.items():
             policy = images[id_].content.policy if id_ in images else ""
-            if volume.left is None and (state_of(volume) is EncryptionState.ENCRYPTED) != bool(
-                policy
-            ):
-                self._violate("PROVEN", f"{id_} is shown as {state_of(volume)}")
+            if volume.left is None and (
+                encryption_state_of(volume) is EncryptionState.ENCRYPTED
+            ) != bool(policy):
+                self._violate("PROVEN", f"{id_} is shown as {encryption_state_of(volume)}")
             is_own = policy and not (volume.encryption and volume.encryption.secret)
             if is_own and id_ not in world.judge.ordered:
                 copy = copies.get(id_)

@@ -1,8 +1,8 @@
 """Replicated volumes are encrypted, and the local ones beside them. It needs `Storage`."""
 
-from holdfast.core import orders as od
-from holdfast.core.conditions.codes import Code
-from holdfast.core.errors import Outcome
+from holdfast.core import operator_commands as od
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.errors import CommandOutcome
 from tests.simulation.parts.encrypted_replicas.agent import Encrypting
 from tests.simulation.parts.encrypted_replicas.faults import OF_CONVERSIONS
 from tests.simulation.parts.encrypted_replicas.judge import KeyJudge
@@ -12,15 +12,15 @@ from tests.simulation.parts.replicated.judge import id_of
 
 def _is_pending(world, machines, condition) -> bool:
     """svc.yml has changed, or an instance has the plain data of another installation."""
-    used = {id_ for pod in world.newest.view.pods.values() for id_ in pod.replicated}
+    used = {id_ for pod in world.newest.view.pods.values() for id_ in pod.replicated_volume_ids}
     images = (each for each in world.storage.cluster.images.values() if id_of(each) in used)
     is_adopted = world.judge.foreign and any(not each.content.policy for each in images)
     return is_adopted or after("other_encryption", "restored_in_update")(world)
 
 
 CAUSES = {
-    Code.ENCRYPTION_PENDING: _is_pending,
-    Code.VOLUME_KEY_MISSING: after("short_secret"),
+    ConditionCode.ENCRYPTION_PENDING: _is_pending,
+    ConditionCode.VOLUME_KEY_MISSING: after("short_secret"),
 }
 
 
@@ -43,14 +43,16 @@ class EncryptedReplicas(Keys):
 
         def answered(told) -> None:
             result = told.result()
-            if result.outcome is Outcome.DONE and key is not None:
+            if result.outcome is CommandOutcome.DONE and key is not None:
                 self.key_judge.shredded.add(key.identifier)
                 self.seen.add("a shredded key")
                 self.key_judge.judge_shredded()
             elif "has the same key" in str(result.body):
                 self.seen.add("the key of a clone is kept")
 
-        if (answer := self.world.order(od.Verb.VOLUMES_DESTROY, id_, shred=True)) is not None:
+        if (
+            answer := self.world.order(od.CommandVerb.VOLUMES_DESTROY, id_, shred=True)
+        ) is not None:
             answer.add_done_callback(answered)
         if volume.left is None and not was_named and not self.world.newest.ledger.moves:
             self.judge.ordered.discard(id_)  # that order names nothing that may go

@@ -10,7 +10,7 @@ from holdfast.core.launch import task_data
 from holdfast.core.launch.encryption import volume_keys
 from holdfast.core.moves import launch
 from holdfast.core.records.replicated import NO_REPLICAS
-from holdfast.core.replicated import adoption, encryption, runner, shredding, supply
+from holdfast.core.replicated import claim_corrections, encryption, runner, shredding, supply
 from holdfast.core.tasks import encryption as proofs
 from holdfast.core.volumes import shred
 from tests.simulation.parts.encrypted_replicas.stories import COPY, NEW_KEY, story
@@ -18,7 +18,7 @@ from tests.simulation.parts.moves.stories import assert_is_found, one_in
 
 
 def orders_a_plain_image(patch):
-    patch.setattr(supply, "asked_for", lambda ledger, name, wanted: None)
+    patch.setattr(supply, "wanted_encryption", lambda ledger, name, wanted: None)
 
 
 def local_keys(held, spec, known, executor):
@@ -42,12 +42,14 @@ def takes_every_mount_for_new(patch):
 
 
 def ignores_the_key_in_the_claim(patch):
-    patch.setattr(adoption, "in_claim", lambda id_, claim: None)
+    patch.setattr(claim_corrections, "encryption_in_claim", lambda id_, claim: None)
 
 
 def drops_the_keys_of_clones_too(patch):
     def drop_key(ledger, id_):
-        ledger.key_orders += [DropKey(each) for each in (id_, *ledger.keys.sharing(id_))]
+        ledger.key_effects += [
+            DropKey(each) for each in (id_, *ledger.keys.volumes_sharing_key(id_))
+        ]
 
     patch.setattr(runner, "drop_key", drop_key)
 
@@ -58,11 +60,11 @@ def shreds_an_image_in_use(patch):
 
 
 def overlooks_the_key_of_a_clone(patch):
-    patch.setattr(shredding, "with_same_key", lambda ledger, id_: [])
+    patch.setattr(shredding, "other_ids_to_shred", lambda ledger, id_: [])
 
 
 def stores_no_proof_of_an_image(patch):
-    patch.setattr(proofs, "_proven", lambda its, identifier, now: replace(its, new=False))
+    patch.setattr(proofs, "_with_proof", lambda its, identifier, now: replace(its, new=False))
 
 
 def forgets_the_origin_of_a_key(patch):

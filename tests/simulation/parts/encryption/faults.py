@@ -88,7 +88,7 @@ def plain_folder(world: World, pick: int) -> None:
 def shred(world: World, pick: int) -> None:
     """The source of a move. One pick of four is a volume in use, which must be refused."""
     if pick % 4 == 3:
-        for volume in sorted(world.newest.ledger.index.volumes)[:1]:
+        for volume in sorted(world.newest.ledger.index.instance_by_volume)[:1]:
             world.keys.shred(volume)
     elif volume := moves._left(world, CauseCode.MOVED, pick):
         world.keys.shred(volume)

@@ -3,10 +3,10 @@
 import random
 from types import MappingProxyType
 
-from holdfast.core import orders as od
-from holdfast.core.conditions.codes import Code
-from holdfast.core.errors import Outcome
-from holdfast.core.instances.encryption import EncryptionState, state_of
+from holdfast.core import operator_commands as od
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.errors import CommandOutcome
+from holdfast.core.instances.encryption import EncryptionState, encryption_state_of
 from holdfast.secrets.sealing import KEYS
 from holdfast_executor.contract import causes
 from tests.simulation.part import Part
@@ -23,7 +23,7 @@ COPY_SECONDS = 90.0
 class KeyScheduler(Scheduler):
     def _keyring(self, core):
         """As the daemon, it makes none for a framework that has ended."""
-        return None if core.ended else self.world.keys.places.keyring(self.store.load())
+        return None if core.has_ended else self.world.keys.places.keyring(self.store.load())
 
 
 def after(*faults: str):
@@ -59,7 +59,7 @@ class Keys(Part):
 class Encryption(Keys):
     faults = OF_KEYS
     agent_layer, judge_layer = EncryptingAgent, EncryptionJudge
-    causes = MappingProxyType({Code.ENCRYPTION_PENDING: after("other_encryption")})
+    causes = MappingProxyType({ConditionCode.ENCRYPTION_PENDING: after("other_encryption")})
 
     def begin(self) -> None:
         self.shredded: set[str] = set()
@@ -69,13 +69,15 @@ class Encryption(Keys):
         """SHRED: once the scheduler says so, no place has the key, and none ever has it again."""
 
         def answered(told) -> None:
-            if told.result().outcome is Outcome.DONE:
+            if told.result().outcome is CommandOutcome.DONE:
                 self.shredded.add(volume)
                 self.seen.add("a shredded key")
                 self._judge_shredded()
 
-        in_use = volume in self.world.newest.ledger.index.volumes
-        if (answer := self.world.order(od.Verb.VOLUMES_DESTROY, volume, shred=True)) is not None:
+        in_use = volume in self.world.newest.ledger.index.instance_by_volume
+        if (
+            answer := self.world.order(od.CommandVerb.VOLUMES_DESTROY, volume, shred=True)
+        ) is not None:
             answer.add_done_callback(answered)
         if in_use and not self.world.newest.ledger.moves:  # that order names nothing that may go
             self.judge.ordered.discard(volume)
@@ -102,8 +104,10 @@ class Encryption(Keys):
         for pod in self.world.newest.view.pods.values():
             for volume in pod.reservation.volumes if pod.reservation else ():
                 is_so = volume.id in self.judge.policies
-                if (state_of(volume) is EncryptionState.ENCRYPTED) != is_so:
-                    self.judge.violate("PROVEN", f"{volume.id} is shown as {state_of(volume)}")
+                if (encryption_state_of(volume) is EncryptionState.ENCRYPTED) != is_so:
+                    self.judge.violate(
+                        "PROVEN", f"{volume.id} is shown as {encryption_state_of(volume)}"
+                    )
                 if is_so and not volume.encryption.secret:
                     self._judge_copy(volume.id)
 

@@ -4,8 +4,8 @@ from contextlib import closing
 
 import pytest
 
-from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.summary import conditions
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.conditions.summary import all_conditions
 from tests.simulation.parts.encryption.faults import folder_away, folder_hangs, other_state_key
 from tests.simulation.parts.encryption.part import COPY_SECONDS
 from tests.simulation.run import scenario_of
@@ -20,7 +20,7 @@ def world(request):
 
 
 def shows(world, code):
-    return any(each.code is code for each in conditions(world.newest.view))
+    return any(each.code is code for each in all_conditions(world.newest.view))
 
 
 def has_copy(world):
@@ -30,7 +30,7 @@ def has_copy(world):
 
 def test_a_new_scheduler_misses_no_key_before_it_has_looked(world):
     world.start_scheduler()
-    assert not shows(world, Code.VOLUME_KEY_MISSING)
+    assert not shows(world, ConditionCode.VOLUME_KEY_MISSING)
 
 
 @pytest.mark.slow
@@ -43,6 +43,8 @@ def test_a_copy_that_is_behind_is_shown_until_it_catches_up(world, trouble):
     world.heal()
     assert not has_copy(world)
     deadline = world.clock.now + COPY_SECONDS
-    world.clock.run_until(deadline, done=lambda: not shows(world, Code.VOLUME_KEYS_NOT_COPIED))
+    world.clock.run_until(
+        deadline, done=lambda: not shows(world, ConditionCode.VOLUME_KEYS_NOT_COPIED)
+    )
     assert has_copy(world)
-    assert not shows(world, Code.VOLUME_KEYS_NOT_COPIED)
+    assert not shows(world, ConditionCode.VOLUME_KEYS_NOT_COPIED)

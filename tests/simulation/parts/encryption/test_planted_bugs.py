@@ -55,12 +55,12 @@ def takes_a_failed_removal_for_done(patch):
 
 
 def replaces_what_waits_for_its_key(patch):
-    patch.setattr(gate, "locked_out", lambda keys, pod: None)
-    patch.setattr(gate, "key_wait", lambda ledger, pod, spec: None)
+    patch.setattr(gate, "why_locked_out", lambda keys, pod: None)
+    patch.setattr(gate, "why_launch_waits_for_key", lambda ledger, pod, spec: None)
 
 
 def stores_no_proof(patch):
-    patch.setattr(encryption, "_proven", lambda its, identifier, now: replace(its, new=False))
+    patch.setattr(encryption, "_with_proof", lambda its, identifier, now: replace(its, new=False))
 
 
 def keeps_the_former_seal(patch):

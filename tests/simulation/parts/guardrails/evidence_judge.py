@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from holdfast.compliance.evidence import of_data
 from holdfast.compliance.findings import Status
-from holdfast.core.backups.faults import last_made
+from holdfast.core.backups.unreliable import last_backup_time
 from holdfast.core.records.encode import pod_from_json
 from holdfast.core.records.moves import MovePhase, move_from_json
 from holdfast.service.policy.breach import Rule
@@ -26,7 +26,7 @@ class EvidenceJudge:
             name, pod = path.removeprefix("pods/"), data and pod_from_json(data)
             held = pod.reservation if pod else None
             volumes = {each.id for each in held.volumes} if held else set()
-            volumes.update(pod.replicated if pod else ())
+            volumes.update(pod.replicated_volume_ids if pod else ())
             if name in self._served_on and volumes.isdisjoint(self._served_on[name]):
                 del self._served_on[name]
                 is_given_back = pod is None and self._world.adoption is not None
@@ -40,14 +40,14 @@ class EvidenceJudge:
         world = self._world
         if not self._left or not all(each.clock_is_right for each in world.schedulers):
             return
-        view = replace(world.newest.view, repositories_checked=world.newest.view.at)
+        view = replace(world.newest.view, repositories_checked_at=world.newest.view.taken_at)
         if not world.newest.listens or not view.guardrails.rules.max_backup_age:
             return
         world.seen.add("an audit after an instance has left its data")
         ((plan, (_, backup)),) = view.service.backups.items()
         for each in of_data(view):
             if (each.rule, each.status) == (Rule.MAX_BACKUP_AGE, Status.PASS):
-                made = last_made(backup, view.backups[plan], each.subject)
+                made = last_backup_time(backup, view.backup_records[plan], each.subject)
                 if made < self._left.get(each.subject, 0.0) - SKEW_SECONDS:
                     world.judge.violate("RENEWED", f"{each.subject} has other data: {each.text}")
 

@@ -6,12 +6,12 @@ from functools import partial
 from types import SimpleNamespace
 
 from holdfast.backup.records import keep_copies
-from holdfast.core import orders as od
-from holdfast.core.backups.choice import first_sources
-from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.summary import conditions
+from holdfast.core import operator_commands as od
+from holdfast.core.backups.choice import choose_for_new_service
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.conditions.summary import all_conditions
 from holdfast.core.errors import CannotRestore
-from holdfast.core.moves.rebalance import propose
+from holdfast.core.moves.rebalance import propose_moves
 from holdfast.mesos.parse import parse_offer
 from holdfast.service.model import Constraint, Operator
 from tests.simulation import resources
@@ -35,13 +35,13 @@ def _rules_in_force(world):
 
 def move_out(world, pick):
     to = f"host-{chosen(sorted(OUTSIDE), pick)}"
-    world.order(od.Verb.POD_MOVE, chosen(world.pod_names(), pick // 3), to=to, force=True)
+    world.order(od.CommandVerb.POD_MOVE, chosen(world.pod_names(), pick // 3), to=to, force=True)
 
 
 def return_to_retired(world, pick):
     held = (left.reservation for left in world.newest.view.retired.values())
     if id_ := chosen(sorted(volume.id for each in held for volume in each.volumes), pick):
-        world.order(od.Verb.VOLUMES_RESTORE, id_, force=True)
+        world.order(od.CommandVerb.VOLUMES_RESTORE, id_, force=True)
 
 
 def weaker_class(world, pick):
@@ -68,13 +68,13 @@ def rebalance(world, pick):
         free = {kind: n for kind, n in known.total.items() if not resources.is_reserved(kind)}
         offers.append(parse_offer(offer_message("", known, free, "", world.spec.role)))
     regions = {agent.hostname: agent.region for agent in world.agents}
-    for move in propose(world.newest.view, offers).moves:
+    for move in propose_moves(world.newest.view, offers).moves:
         world.seen.add("a proposal of rebalance")
         if not rules.has(regions[move.target]):
             world.guardrails.regions.violate(
                 f"rebalance proposes to move {move.pod} to {move.target}"
             )
-        world.order(od.Verb.POD_MOVE, move.pod, to=move.target)
+        world.order(od.CommandVerb.POD_MOVE, move.pod, to=move.target)
 
 
 def archive_records(world, pick):
@@ -100,7 +100,9 @@ def new_from_backup(world, pick):
         return
     spec, view = replace(world.target, data_class=WEAK), world.newest.view
     try:
-        first_sources(spec, found.backups[0].id, "", found, view.at, view.policy_in_force.site)
+        choose_for_new_service(
+            spec, found.backups[0].id, "", found, view.taken_at, view.policy_in_force.site
+        )
     except CannotRestore as refusal:
         world.log(f"--from-backup: {refusal}")
     else:
@@ -116,7 +118,9 @@ def look(world, pick):
     if (rules := _rules_in_force(world)) is None or not rules.regions or world.uninstalling:
         return
     view, regions = world.newest.view, {agent.hostname: agent.region for agent in world.agents}
-    told = " ".join(each.text for each in conditions(view) if each.code is Code.GUARDRAIL_BROKEN)
+    told = " ".join(
+        each.text for each in all_conditions(view) if each.code is ConditionCode.GUARDRAIL_BROKEN
+    )
     for name, pod in view.pods.items():
         if pod.reservation and not rules.has(regions[pod.reservation.hostname]):
             world.seen.add("an instance outside")

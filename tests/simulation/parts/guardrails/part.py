@@ -9,7 +9,7 @@ from pathlib import Path
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.records.load import read_record
-from holdfast.core.records.policy import POLICY_PATH, POLICY_TEXT
+from holdfast.core.records.policy import POLICY_PATH, POLICY_TEXT_CODEC
 from holdfast.daemon.policy_file import PolicyFile
 from tests.simulation.judge import Judge
 from tests.simulation.part import Part
@@ -35,7 +35,7 @@ class GuardedScheduler(Scheduler):
     def _core_options(self, stored):
         part = self.world.guardrails
         self.policy = PolicyFile(Path("/policy"), lambda path: part.text)
-        kept = read_record(stored, POLICY_PATH, POLICY_TEXT.from_json)
+        kept = read_record(stored, POLICY_PATH, POLICY_TEXT_CODEC.from_json)
         if kept is None:  # else it would refuse to start, until the file is mended
             part.text = part.rules.text
         return super()._core_options(stored) | {"policy": self.policy.begin(kept, self._time())}

@@ -12,7 +12,7 @@ from holdfast.core.backups import choice, run_book, schedule
 from holdfast.core.conditions import guardrails as conditions
 from holdfast.core.disruption import gate
 from holdfast.core.moves import offers, target
-from holdfast.core.offers import near, new_places
+from holdfast.core.offers import agent_search, near_replicas
 from holdfast.core.records.policy import WITHOUT_POLICY
 from holdfast.core.replicated import guardrails as replicated
 from holdfast.core.replicated import runner, supply
@@ -35,14 +35,14 @@ def nothing(*arguments):
 
 def _places_anywhere(patch, applies):
     """`applies` gets the record of the instance, which has none before its first place."""
-    right = new_places.NewPlaces.find
+    right = agent_search.AgentSearch.find
 
     def place(self, owner, wanted, *rest):
         if applies(self._ledger.pods.get(wanted.name)):
             owner = replace(owner, guardrails=Guardrails())
         return right(self, owner, wanted, *rest)
 
-    patch.setattr(new_places.NewPlaces, "find", place)
+    patch.setattr(agent_search.AgentSearch, "find", place)
 
 
 def places_anywhere(patch):
@@ -55,27 +55,29 @@ def trusts_an_agent_without_a_region(patch):
 
 
 def replaces_anywhere(patch):
-    _places_anywhere(patch, lambda pod: pod and not (pod.source or pod.replicated))
+    _places_anywhere(
+        patch, lambda pod: pod and not (pod.restore_source or pod.replicated_volume_ids)
+    )
 
 
 def fails_over_anywhere(patch):
-    _places_anywhere(patch, lambda pod: pod and pod.replicated and pod.tasks)
+    _places_anywhere(patch, lambda pod: pod and pod.replicated_volume_ids and pod.tasks)
 
 
 def restores_anywhere(patch):
-    _places_anywhere(patch, lambda pod: pod and pod.source)
+    _places_anywhere(patch, lambda pod: pod and pod.restore_source)
 
 
 def ends_a_move_that_is_forbidden_by_now(patch):
-    patch.setattr(target, "forbidden_place", nothing)
-    patch.setattr(target, "forbidden_reservation", nothing)
+    patch.setattr(target, "guardrail_refusal", nothing)
+    patch.setattr(target, "reservation_breach", nothing)
 
 
 def moves_anywhere(patch):
     def place(right, owner, *rest):
         return right(replace(owner, guardrails=Guardrails()), *rest)
 
-    patch.setattr(offers, "place", partial(place, offers.place))
+    patch.setattr(offers, "place_new_instance", partial(place, offers.place_new_instance))
 
 
 def rebalances_anywhere(patch):
@@ -83,17 +85,17 @@ def rebalances_anywhere(patch):
 
 
 def returns_to_a_volume_outside(patch):
-    patch.setattr(from_agent, "forbidden_reservation", nothing)
-    patch.setattr(from_agent.FromAgent, "_needs_offer", nothing)  # its offer is judged, too
+    patch.setattr(from_agent, "reservation_breach", nothing)
+    patch.setattr(from_agent.LocalVolumeKeeper, "_needs_offer", nothing)  # its offer is judged, too
 
 
 def replicates_in_any_storage(patch):
-    patch.setattr(supply, "forbidden_volume", nothing)
-    patch.setattr(runner, "forbidden_volume", nothing)
+    patch.setattr(supply, "volume_creation_breach", nothing)
+    patch.setattr(runner, "volume_creation_breach", nothing)
 
 
 def clones_a_stricter_class(patch):
-    patch.setattr(replicated, "forbidden_clone", nothing)
+    patch.setattr(replicated, "clone_breach", nothing)
 
 
 def backs_up_to_any_repository(patch):
@@ -105,7 +107,7 @@ def verifies_a_backup_outside(patch):
 
 
 def begins_a_weaker_service_with_a_backup(patch):
-    patch.setattr(choice, "require_class", nothing)
+    patch.setattr(choice, "require_data_class", nothing)
 
 
 def copies_the_records_anywhere(patch):
@@ -125,17 +127,17 @@ def starts_without_rules_on_a_bad_file(patch):
 
     def begin(self, stored, now):
         found = right(self, stored, now)
-        return replace(WITHOUT_POLICY, site=free) if found.trouble else found
+        return replace(WITHOUT_POLICY, site=free) if found.file_problem else found
 
     patch.setattr(PolicyFile, "begin", begin)
 
 
 def hides_who_is_outside(patch):
-    patch.setattr(conditions, "_outside", lambda view: ())
+    patch.setattr(conditions, "_instances_outside_regions", lambda view: ())
 
 
 def forgets_that_data_was_left(patch):
-    patch.setattr(schedule, "note_renewed", nothing)
+    patch.setattr(schedule, "record_data_departures", nothing)
 
 
 def launches_by_the_tag(patch):
@@ -155,13 +157,13 @@ def stops_for_an_unchecked_image(patch):
 
 
 def goes_far_from_the_copies(patch):
-    right = near.remoteness
-    patch.setattr(near, "remoteness", lambda *arguments: -right(*arguments))
+    right = near_replicas.distance_to_copies
+    patch.setattr(near_replicas, "distance_to_copies", lambda *arguments: -right(*arguments))
 
 
 def adopts_anywhere(patch):
-    patch.setattr(compare, "forbidden_place", nothing)
-    patch.setattr("holdfast.core.adoption.orders.forbidden_reservation", nothing)
+    patch.setattr(compare, "guardrail_refusal", nothing)
+    patch.setattr("holdfast.core.adoption.commands.reservation_breach", nothing)
 
 
 REPLACE = "40:pod_replace_named:0"

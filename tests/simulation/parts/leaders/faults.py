@@ -3,7 +3,7 @@
 import random
 from functools import partial
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from tests.simulation import faults
 from tests.simulation.faults import Fault
 from tests.simulation.parts.leaders.services import ENDPOINT, POD
@@ -41,11 +41,11 @@ def command(how, world, pick):
 
 
 def switchover(world, pick):
-    world.order(od.Verb.SWITCHOVER, ENDPOINT)
+    world.order(od.CommandVerb.SWITCHOVER, ENDPOINT)
 
 
 def switchover_to(world, pick):
-    world.order(od.Verb.SWITCHOVER, ENDPOINT, to=chosen(world.pod_names(), pick))
+    world.order(od.CommandVerb.SWITCHOVER, ENDPOINT, to=chosen(world.pod_names(), pick))
 
 
 def agent_of(world, index):
@@ -55,8 +55,8 @@ def agent_of(world, index):
 
 def close_host_of(world, pick):
     host = agent_of(world, pick).hostname
-    world.order(od.Verb.MAINTENANCE_START, host)
-    world.clock.after(100.0, lambda: world.order(od.Verb.MAINTENANCE_END, host))
+    world.order(od.CommandVerb.MAINTENANCE_START, host)
+    world.clock.after(100.0, lambda: world.order(od.CommandVerb.MAINTENANCE_END, host))
 
 
 def window_for_leader(world, pick):
@@ -67,11 +67,11 @@ def window_for_leader(world, pick):
 
 
 def let_go(world, pick):
-    world.order(od.Verb.PLAN_CONTINUE, "deploy", POD)
+    world.order(od.CommandVerb.PLAN_CONTINUE, "deploy", POD)
 
 
 def restart_plan(world, pick):
-    world.order(od.Verb.PLAN_RESTART, "deploy")
+    world.order(od.CommandVerb.PLAN_RESTART, "deploy")
 
 
 def leader_lags(world, pick):

@@ -6,7 +6,7 @@ from holdfast.core.effects import RunSwitchover
 from holdfast.core.plans.actions import NEW_CONFIGURATION, RELAUNCH
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.leading import (
-    SWITCHOVER_LOG,
+    SWITCHOVER_LOG_CODEC,
     SWITCHOVERS_PATH,
     Switchover,
     SwitchoverState,
@@ -41,11 +41,11 @@ class LeaderJudge(Judge):
         super().stored(writes)
         for path, data in writes:
             if path == SWITCHOVERS_PATH and data is not None:
-                for each in SWITCHOVER_LOG.from_json(data).switchovers:
+                for each in SWITCHOVER_LOG_CODEC.from_json(data).switchovers:
                     self._switchover(each)
         running = any(self.switchovers[id_].is_running for id_ in was_running)
         for name, pod in self.plans.pods.items():
-            stop = next((task.stopping for task in _servers(pod)), None)
+            stop = next((task.stop_cause for task in _servers(pod)), None)
             if stop and stop.code in PLANNED and name in before and self._was_well(before, pod):
                 self._judge_the_stop(pod, stop.code, running)
 
@@ -82,7 +82,7 @@ class LeaderJudge(Judge):
     def _clear_leader(self) -> str | None:
         """Return the leader, if the scheduler could not be in doubt about it."""
         scheduler, (since, claims) = self.schedulers[-1], self.world.leaders.servers.history[-1]
-        role = scheduler.view.roles.get(ENDPOINT)
+        role = scheduler.view.endpoint_roles.get(ENDPOINT)
         lasted = scheduler.decided_at - max(since, scheduler.all_answer_since)
         is_clear = role is not None and claims == {role.leader} and lasted >= CLEAR_SECONDS
         return role.leader if is_clear else None
@@ -97,7 +97,12 @@ class LeaderJudge(Judge):
 
     def _could_lead(self, leader: str) -> list[str]:
         view = self.schedulers[-1].view
-        leaving = {*view.upkeep.going, *view.upkeep.overdue, *view.upkeep.unready, *view.paused}
+        leaving = {
+            *view.maintenance.may_go_down,
+            *view.maintenance.overdue_reports,
+            *view.maintenance.unready,
+            *view.paused,
+        }
         return [
             pod.name
             for pod in self._others(leader)
@@ -108,7 +113,7 @@ class LeaderJudge(Judge):
     def _must_be_last(self, leader: str, what: str) -> None:
         (phase,) = self._target.deploy.phases
         lags = any(task.id in self.plans.lagging for task in self.plans.pods[leader].tasks)
-        is_first = self.schedulers[-1].ledger.deployed is None
+        is_first = self.schedulers[-1].ledger.deployed_config_id is None
         is_fixed = any(entry.instance is not None for entry in phase.steps)
         if is_first or is_fixed or phase.strategy in CANARY or lags or self.plans.forced:
             return

@@ -4,8 +4,8 @@ from math import inf
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.roles.election import Answer
+from holdfast.core import operator_commands as od
+from holdfast.core.roles.election import RoleAnswer
 from holdfast.core.roles.leaders import listening_tasks
 from tests.simulation.faults import host_of
 from tests.simulation.part import Part
@@ -43,7 +43,7 @@ class AskingScheduler(Scheduler):
         view = self.view
         for spec in view.service.endpoints:
             answers = [
-                Answer(name, task.id, self.world.leaders.servers.says(task.id), task.running)
+                RoleAnswer(name, task.id, self.world.leaders.servers.says(task.id), task.running)
                 for name, task in listening_tasks(view.service, view.pods, spec).items()
             ]
             for answer in answers:
@@ -58,7 +58,7 @@ class AskingScheduler(Scheduler):
         super()._note_offers(batch)
         self.has_ordered = sum(isinstance(event, od.Command) for event in batch) > 1
 
-    def _ask(self, question: ef.Question) -> None:
+    def _ask(self, question: ef.ExternalRequest) -> None:
         if not isinstance(question, ef.RunSwitchover):
             super()._ask(question)
             return
@@ -94,7 +94,7 @@ class Leaders(Part):
 
     def missing(self) -> list[str]:
         running = (each for each in self.world.newest.view.switchovers if each.is_running)
-        found = [f"the switchover has not ended in which {each.words}" for each in running]
+        found = [f"the switchover has not ended in which {each.description}" for each in running]
         return found + removed_leader.missing(self.world)
 
     def let_go(self) -> None:

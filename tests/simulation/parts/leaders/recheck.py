@@ -13,12 +13,14 @@ def compare_elections(service: HostedService) -> None:
     for spec in ledger.service.endpoints:
         if (election := kept._elections.get(spec.name)) is None:
             continue
-        seen, tasks = election.seen, listening_tasks(ledger.service, ledger.pods, spec)
+        seen, tasks = election.histories, listening_tasks(ledger.service, ledger.pods, spec)
         running = {name: task.id for name, task in tasks.items()}
         assert dict(election.running) == running, "the running tasks differ"
         assert election.claimants == {n for n in seen if seen[n].claims}, "the claimants differ"
         for name in () if election.new_leader else seen:
-            assert rule._compared(election, name) == seen[name], f"{name} was not compared"
+            assert rule._history_after_comparison(election, name) == seen[name], (
+                f"{name} was not compared"
+            )
         if (status := kept.status.get(spec.name)) is not None:
             answering = {name: each for name, each in seen.items() if not each.silent}
             assert set(status.silent) == running.keys() - answering, "the silent ones differ"

@@ -23,19 +23,19 @@ def keeps_the_order_of_svc_yml(patch):
 
 
 def lets_the_leader_go_first(patch):
-    patch.setattr(LeaderRules, "last", lambda *arguments: None)
+    patch.setattr(LeaderRules, "why_leader_stops_last", lambda *arguments: None)
 
 
 def does_not_wait_for_the_roles(patch):
-    patch.setattr(LeaderRules, "role", lambda *arguments: None)
+    patch.setattr(LeaderRules, "wait_for_known_leader", lambda *arguments: None)
 
 
 def never_hands_over(patch):
-    patch.setattr(LeaderRules, "hand_over", lambda *arguments: None)
+    patch.setattr(LeaderRules, "hand_over_before_stop", lambda *arguments: None)
 
 
 def stops_during_a_switchover(patch):
-    patch.setattr(gate, "obstacle", lambda *arguments, **options: "")
+    patch.setattr(gate, "why_blocked", lambda *arguments, **options: "")
 
 
 def trusts_the_exit_code(patch):
@@ -43,7 +43,7 @@ def trusts_the_exit_code(patch):
         each = self._ledger.switchovers[-1]
         self._end(each, each.candidates[0], "the lead has moved", now, SwitchoverState.DONE)
 
-    patch.setattr(Switchovers, "ended", ended)
+    patch.setattr(Switchovers, "on_command_ended", ended)
 
 
 def overlooks_maintenance(patch):

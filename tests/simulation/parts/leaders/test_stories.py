@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from holdfast.core.orders import Verb
+from holdfast.core.operator_commands import CommandVerb
 from tests.sampling import sample
 from tests.simulation import faults
 from tests.simulation.parts.leaders import services
@@ -184,8 +184,8 @@ def test_a_former_leader_that_was_down_when_its_successor_was_removed_waits_for_
     world = briefly(2, faults, 60.0, "mixed of leaders backups")
     assert not world.judge.violations
     disputed = when(world, "it is not known whether it was elected after db-1")
-    assert disputed < when(world, f"operator: {Verb.ENDPOINT_LEADER}")
-    assert world.newest.view.roles["primary"].leader == "db-0"
+    assert disputed < when(world, f"operator: {CommandVerb.ENDPOINT_LEADER}")
+    assert world.newest.view.endpoint_roles["primary"].leader == "db-0"
 
 
 @pytest.mark.slow

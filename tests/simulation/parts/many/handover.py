@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Sequence
 from enum import Enum
 from functools import partial
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.service.encode import config_id
 from holdfast.service.hosted import Hosted
 from tests.simulation.agent import Agent
@@ -108,11 +108,11 @@ class Party(Tenant):
         if any(self.containers(agent) for agent in self.agents if agent.hostname in named):
             return
         if noun == "plan":
-            self.order(od.Verb.PLAN_FORCE_COMPLETE, target, rest[0])
+            self.order(od.CommandVerb.PLAN_FORCE_COMPLETE, target, rest[0])
         elif noun == "volumes":
-            self.order(od.Verb.VOLUMES_FORGET, target)
+            self.order(od.CommandVerb.VOLUMES_FORGET, target)
         else:
-            order = od.Verb.POD_REPLACE if verb == "replace" else od.Verb.POD_RESTART
+            order = od.CommandVerb.POD_REPLACE if verb == "replace" else od.CommandVerb.POD_RESTART
             self.order(order, target, stopped=(target,))
 
 

@@ -42,7 +42,8 @@ class TenantsJudge(Judge):
         """CLOSED: a service begins with the hosts that others had closed before, and still have."""
         hosted = (e for e in self.world.services if e.newest.alive and not e.uninstalling)
         now = {
-            each.spec.name: frozenset(each.newest.view.upkeep.cordons.values()) for each in hosted
+            each.spec.name: frozenset(each.newest.view.maintenance.cordons.values())
+            for each in hosted
         }
         for name in now.keys() - self._were_hosted:
             kept = (each for other in now for each in now[other] & self._closed.get(other, set()))

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.service.hosted import Hosted
 from tests.simulation.part import Part
 from tests.simulation.parts.many.judge import TenantsJudge

@@ -7,8 +7,8 @@ from typing import Any
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.errors import Outcome
+from holdfast.core import operator_commands as od
+from holdfast.core.errors import CommandOutcome
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.view import View
 from holdfast.service.encode import config_id
@@ -91,7 +91,7 @@ class Tenant(World):
     def _is_ours(self, id_: str) -> bool:
         return id_.startswith(f"{prefix(self.name)}__")
 
-    def order(self, verb: od.Verb, target: str, *parts: Any, **fields: Any) -> Any:
+    def order(self, verb: od.CommandVerb, target: str, *parts: Any, **fields: Any) -> Any:
         """The machines, and so their clones, belong to the landlord."""
         answer = super().order(verb, target, *parts, **fields)
         if self.landlord.clones and answer is not None:
@@ -134,13 +134,14 @@ class Tenant(World):
             if not self.uninstalling:
                 self.uninstalled_at = self.clock.now
             self.judge.uninstalling = self.uninstalling = True
-            self.order(od.Verb.UNINSTALL, self.name)
+            self.order(od.CommandVerb.UNINSTALL, self.name)
 
     @property
     def _was_hosted(self) -> bool:
         """Whether that was confirmed to the operator."""
         return any(
-            answer.done() and answer.result().outcome is Outcome.DONE for answer in self._answered
+            answer.done() and answer.result().outcome is CommandOutcome.DONE
+            for answer in self._answered
         )
 
     def _look_for_promises(self) -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.framework import hosting
 from tests.simulation.parts.many.part import Many
 from tests.simulation.parts.many.services import bystander
@@ -19,7 +19,11 @@ def test_a_later_service_keeps_off_a_closed_host(monkeypatch, has_bug):
             patch.setattr(Tenant, "host", lambda part: None)
             world = World(0, bystander(), parts=[Many()])
         clock, (first, later, *_), host = world.clock, world.tenants, world.agents[0].hostname
-        for act in (first.host, lambda: first.order(od.Verb.MAINTENANCE_START, host), later.host):
+        for act in (
+            first.host,
+            lambda: first.order(od.CommandVerb.MAINTENANCE_START, host),
+            later.host,
+        ):
             clock.run_until(clock.now + 30.0)
             act()
         clock.run_until(clock.now + 60.0)

@@ -70,7 +70,9 @@ def fail_unmounts(master, agent):
 @pytest.mark.parametrize("offers_go_on", sample([True, False]))
 def test_after_a_failed_unmount_an_uninstall_waits_for_the_operator(offers_go_on, monkeypatch):
     if not offers_go_on:  # as if others took all that is freed
-        monkeypatch.setattr(unexpected_resources.UnexpectedResources, "_forget", lambda *_: None)
+        monkeypatch.setattr(
+            unexpected_resources.UnexpectedResources, "_forget_gone_resources", lambda *_: None
+        )
     with quiet():
         world = World(REMOVED, bystander(), parts=[Handover(REMOVED)])
         world.clock.run_until(60.0)

@@ -3,7 +3,7 @@
 import random
 from collections.abc import Callable
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.records.causes import CauseCode
 from holdfast.service.model import backup_task
 from tests.simulation.agent import PING_TIMEOUT
@@ -26,46 +26,48 @@ def _limits(pick: int) -> dict[str, float | None]:
 
 
 def pod_move(world: World, pick: int) -> None:
-    world.order(od.Verb.POD_MOVE, chosen(world.pod_names(), pick))
+    world.order(od.CommandVerb.POD_MOVE, chosen(world.pod_names(), pick))
 
 
 def pod_move_limited(world: World, pick: int) -> None:
-    world.order(od.Verb.POD_MOVE, chosen(world.pod_names(), pick), **_limits(pick))
+    world.order(od.CommandVerb.POD_MOVE, chosen(world.pod_names(), pick), **_limits(pick))
 
 
 def pod_move_to(world: World, pick: int) -> None:
     """To any host: it may be its own, or one that the rules forbid."""
     to = chosen(world.agents, pick // 45).hostname
     world.order(
-        od.Verb.POD_MOVE, chosen(world.pod_names(), pick), to=to, force=True, **_limits(pick)
+        od.CommandVerb.POD_MOVE, chosen(world.pod_names(), pick), to=to, force=True, **_limits(pick)
     )
 
 
 def pod_move_in_place(world: World, pick: int) -> None:
     name = chosen(world.pod_names(), pick)
-    world.order(od.Verb.POD_MOVE, name, to=host_of(world, name), force=True)
+    world.order(od.CommandVerb.POD_MOVE, name, to=host_of(world, name), force=True)
 
 
 def pod_move_cancel(world: World, pick: int) -> None:
-    world.order(od.Verb.POD_MOVE_CANCEL, chosen(world.pod_names(), pick))
+    world.order(od.CommandVerb.POD_MOVE_CANCEL, chosen(world.pod_names(), pick))
 
 
 def empty_host(world: World, pick: int) -> None:
     if host := host_of(world, chosen(world.pod_names(), pick)):
-        world.order(od.Verb.MAINTENANCE_MOVE, host, **_limits(pick))
+        world.order(od.CommandVerb.MAINTENANCE_MOVE, host, **_limits(pick))
 
 
 def end_emptying(world: World, pick: int) -> None:
     if host := chosen(sorted(world.newest.view.evacuations), pick):
-        world.order(od.Verb.MAINTENANCE_END, host)
+        world.order(od.CommandVerb.MAINTENANCE_END, host)
 
 
 def stop_and_move(world: World, pick: int) -> None:
     """The operator closes the host of an instance, and moves the instance once it has stopped."""
     name = chosen(world.pod_names(), pick)
     if host := host_of(world, name):
-        world.order(od.Verb.MAINTENANCE_START, host)
-        world.clock.after(10.0, lambda: world.is_healed or world.order(od.Verb.POD_MOVE, name))
+        world.order(od.CommandVerb.MAINTENANCE_START, host)
+        world.clock.after(
+            10.0, lambda: world.is_healed or world.order(od.CommandVerb.POD_MOVE, name)
+        )
 
 
 def _left(world: World, code: CauseCode, pick: int) -> str | None:
@@ -75,25 +77,25 @@ def _left(world: World, code: CauseCode, pick: int) -> str | None:
 
 def return_to_source(world: World, pick: int) -> None:
     if volume := _left(world, CauseCode.MOVED, pick):
-        world.order(od.Verb.VOLUMES_RESTORE, volume, force=pick % 2 == 1)
+        world.order(od.CommandVerb.VOLUMES_RESTORE, volume, force=pick % 2 == 1)
 
 
 def restore_half_copy(world: World, pick: int) -> None:
     """This must be refused."""
     if volume := _left(world, CauseCode.HALF_COPY, pick):
-        world.order(od.Verb.VOLUMES_RESTORE, volume, force=True)
+        world.order(od.CommandVerb.VOLUMES_RESTORE, volume, force=True)
 
 
 def destroy_source(world: World, pick: int) -> None:
     if volume := _left(world, CauseCode.MOVED, pick):
-        world.order(od.Verb.VOLUMES_DESTROY, volume)
+        world.order(od.CommandVerb.VOLUMES_DESTROY, volume)
 
 
 def back_up(world: World, pick: int) -> None:
     plan = backup_task(chosen(world.pod_names(), pick).rpartition("-")[0])
     if plan in world.own_plans():
         world.moves.backups_ordered.setdefault(plan, world.clock.now)
-        world.order(od.Verb.PLAN_START, plan)
+        world.order(od.CommandVerb.PLAN_START, plan)
 
 
 def no_rsync(world: World, pick: int) -> None:

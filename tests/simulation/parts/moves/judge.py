@@ -4,7 +4,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from holdfast.core.records.moves import BEFORE_SWITCH, MOVES, Move, MovePhase, move_from_json
+from holdfast.core.records.moves import (
+    MOVES_FOLDER,
+    PHASES_BEFORE_SWITCH,
+    Move,
+    MovePhase,
+    move_from_json,
+)
 from holdfast.state.store import Writes
 from tests.simulation.agent import Agent
 from tests.simulation.judge import Judge
@@ -45,8 +51,8 @@ class MoveJudge(Judge):
 
     def stored_moves(self, writes: Writes) -> None:
         for path, data in writes:
-            if path.startswith(MOVES):
-                before = self.moves.pop(path.removeprefix(MOVES), None)
+            if path.startswith(MOVES_FOLDER):
+                before = self.moves.pop(path.removeprefix(MOVES_FOLDER), None)
                 if data is not None:
                     self._note(before, move_from_json(data))
 
@@ -56,7 +62,9 @@ class MoveJudge(Judge):
             self.took_data.update(volume.id for volume in move.target.volumes)
         is_new = before is None or before.id != move.id
         self.counts["ordered"] += is_new
-        if (is_new or before.phase in BEFORE_SWITCH) and move.phase not in BEFORE_SWITCH:
+        if (
+            is_new or before.phase in PHASES_BEFORE_SWITCH
+        ) and move.phase not in PHASES_BEFORE_SWITCH:
             self.counts["switched" if move.phase is MovePhase.DONE else move.phase.value] += 1
         if move.phase is MovePhase.STOPPED and (is_new or before.phase is not move.phase):
             self._stopped[move.pod] = self._clock.now

@@ -1,6 +1,6 @@
 """The lasting causes of conditions in a service that moves, and whose backups are only tasks."""
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from tests.simulation.lasting_causes import CAUSES
 
 
@@ -11,7 +11,7 @@ def _has_left_its_data(world, machines, condition):
 
 def _has_missed_a_backup(world, machines, condition):
     """Its task has failed, or its server was down after a backup was ordered."""
-    if CAUSES[Code.BACKUP_FAILED](world, machines, condition):
+    if CAUSES[ConditionCode.BACKUP_FAILED](world, machines, condition):
         return True
     server = machines.history()[f"{condition.subject.name.removeprefix('backup-')}-0-node"][-1]
     was_down = (
@@ -21,4 +21,7 @@ def _has_missed_a_backup(world, machines, condition):
     return was_down
 
 
-OF_BACKUPS = {Code.NOT_RESTORED: _has_left_its_data, Code.BACKUP_FAILED: _has_missed_a_backup}
+OF_BACKUPS = {
+    ConditionCode.NOT_RESTORED: _has_left_its_data,
+    ConditionCode.BACKUP_FAILED: _has_missed_a_backup,
+}

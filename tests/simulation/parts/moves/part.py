@@ -4,9 +4,9 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 
 from holdfast.core import effects as ef
-from holdfast.core import orders as od
-from holdfast.core.errors import Outcome
-from holdfast.core.records.moves import ENDED, Move, MovePhase
+from holdfast.core import operator_commands as od
+from holdfast.core.errors import CommandOutcome
+from holdfast.core.records.moves import ENDED_MOVE_PHASES, Move, MovePhase
 from holdfast.service.model import VolumeKind
 from holdfast.state.store import Writes
 from tests.simulation.machine import Executor, is_transfer
@@ -100,7 +100,7 @@ class Moves(Part):
                 self.pauses.stopped(name)
 
     def ordered(self, verb, target, fields, answer) -> None:
-        if verb is od.Verb.VOLUMES_RESTORE and (named := self._returning(target)):
+        if verb is od.CommandVerb.VOLUMES_RESTORE and (named := self._returning(target)):
             self.old_records = {}  # they have both volumes, and nothing in Mesos shows this order
             for content in named:
                 content.named = True
@@ -116,7 +116,7 @@ class Moves(Part):
         return [content for content in contents if not content.named]
 
     def _answered(self, named: list[Content], reply: ef.Reply) -> None:
-        if reply.outcome is not Outcome.DONE:
+        if reply.outcome is not CommandOutcome.DONE:
             for content in named:
                 content.named = False
         elif "This gives up" in str(reply.body["message"]):
@@ -135,7 +135,7 @@ class Moves(Part):
         if self.clock.now < self.world.healed_at + EMPTYING_SECONDS:
             return
         for name, move in self.world.newest.view.moves.items():
-            if move.witnesses is not None and not move.copies and move.target.volumes:
+            if move.witnesses is not None and not move.wants_target and move.target.volumes:
                 command = f"type `holdfast volumes destroy {move.target.volumes[0].id}`"
                 if any(
                     f"{name} does not start" in line and command in line
@@ -144,7 +144,7 @@ class Moves(Part):
                     self.seen.add("a doubted half copy")
                     self.judge.counts["doubted"] += 1
                     self.judge.ordered.update(volume.id for volume in move.target.volumes)
-                    self.world.order(od.Verb.VOLUMES_DESTROY, move.target.volumes[0].id)
+                    self.world.order(od.CommandVerb.VOLUMES_DESTROY, move.target.volumes[0].id)
 
     def prove(self) -> None:
         """CALM: without a fault a move succeeds, if there is an agent that the rules allow."""
@@ -152,16 +152,20 @@ class Moves(Part):
             return  # agents that could not encrypt are left out for a while
         self.clock.run_until(self.clock.now + CALM_SECONDS, done=self.pauses.is_calm)
         pods = self.world.newest.view.pods
-        names = [n for n in self.world.pod_names() if self.has_target(n) and not pods[n].replaced]
+        names = [
+            n for n in self.world.pod_names() if self.has_target(n) and not pods[n].predecessor
+        ]
         if not names or not self.pauses.is_calm() or self.world._missing():
             return
         name = names[self.world.seed // 4 % len(names)]
         self.log("-- a move without faults --")
-        scheduler, answer = self.world.newest, self.world.order(od.Verb.POD_MOVE, name)
+        scheduler, answer = self.world.newest, self.world.order(od.CommandVerb.POD_MOVE, name)
 
         def ended() -> bool:
             move = self.judge.moves.get(name)
-            return not scheduler.alive or (answer.done() and (not move or move.phase in ENDED))
+            return not scheduler.alive or (
+                answer.done() and (not move or move.phase in ENDED_MOVE_PHASES)
+            )
 
         self.clock.run_until(self.clock.now + CALM_SECONDS, done=ended)
         move = self.judge.moves.get(name)
@@ -169,7 +173,7 @@ class Moves(Part):
             return
         if (
             not ended()
-            or answer.result().outcome is not Outcome.DONE
+            or answer.result().outcome is not CommandOutcome.DONE
             or move.phase is not MovePhase.DONE
         ):
             told = (

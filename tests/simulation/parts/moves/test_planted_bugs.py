@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.core.disruption.stop_rules import Action, Rule
+from holdfast.core.disruption.stop_rules import StopAction, StopRule
 from holdfast.core.moves import runner, switch
 from holdfast.core.moves.runner import MoveRunner
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
@@ -41,7 +41,7 @@ def switches_after_a_later_executor(patch):
         if session.sender is None:
             return self._wait_for_sender(move, pod, now)
         if session.executor != pod.executor_id and any(task.running for task in pod.tasks):
-            self._ledger.put_move(replace(move.entering(MovePhase.STOPPED, now), stopped_at=now))
+            self._ledger.put_move(replace(move.with_phase(MovePhase.STOPPED, now), stopped_at=now))
         return None
 
     def is_proven(move, pod):
@@ -69,12 +69,12 @@ def destroys_the_source(patch):
 
 
 def stops_without_the_gate(patch):
-    patch.setattr(Action.MOVE.value, "rules", ())
+    patch.setattr(StopAction.MOVE.value, "rules", ())
 
 
 def stops_without_the_check(patch):
-    rules = tuple(each for each in Action.MOVE.value.rules if each is not Rule.CHECK)
-    patch.setattr(Action.MOVE.value, "rules", rules)
+    rules = tuple(each for each in StopAction.MOVE.value.rules if each is not StopRule.CHECK)
+    patch.setattr(StopAction.MOVE.value, "rules", rules)
 
 
 def keeps_the_half_copy(patch):
@@ -92,19 +92,19 @@ def ignores_the_doubt(patch):
 
     def load_moves(ledger, stored):
         loads(ledger, stored)
-        ledger.observed.doubted.clear()
+        ledger.observed.doubted_moves.clear()
 
     patch.setattr(Ledger, "load_moves", load_moves)
 
 
 def takes_unreachable_for_news(patch):
-    notes = tracker.note_current
+    notes = tracker.end_doubt_if_not_switched
 
     def note_current(ledger, status):
         unreachable = status.state is TaskState.UNREACHABLE
         notes(ledger, replace(status, state=TaskState.RUNNING) if unreachable else status)
 
-    patch.setattr(tracker, "note_current", note_current)
+    patch.setattr(tracker, "end_doubt_if_not_switched", note_current)
 
 
 def ignores_max_pause(patch):

@@ -2,7 +2,7 @@
 
 import random
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from tests.simulation.faults import Fault
 from tests.simulation.parts.records.services import with_pod
 from tests.simulation.victims import chosen
@@ -18,7 +18,7 @@ def scale(world: World, pick: int) -> None:
 
 def start_empty(world: World, pick: int) -> None:
     name = chosen(world.pod_names(), pick)
-    world.order(od.Verb.POD_REPLACE, name, empty=(name,), force=True)
+    world.order(od.CommandVerb.POD_REPLACE, name, empty=(name,), force=True)
 
 
 def go_back(world: World, pick: int) -> None:
@@ -27,7 +27,7 @@ def go_back(world: World, pick: int) -> None:
     ids = [volume.id for left in view.retired.values() for volume in left.reservation.volumes]
     ids += [volume.id for volume in view.replicas.volumes.values() if volume.left]
     if id_ := chosen(sorted(ids), pick):
-        world.order(od.Verb.VOLUMES_RESTORE, id_, force=True)
+        world.order(od.CommandVerb.VOLUMES_RESTORE, id_, force=True)
 
 
 OWN = {

@@ -70,7 +70,7 @@ class LastCopyJudge:
         there -= world.judge.ordered
         spare = {
             each["id"]
-            for each in volumes.volumes_body(view, view.at)
+            for each in volumes.volumes_body(view, view.taken_at)
             if each["state"] == "to-be-destroyed"
             or (each["state"] not in ("in-use", "creating") and "last_copy" not in each)
         }
@@ -93,7 +93,7 @@ class LastCopyJudge:
         return set().union(*(self._known.get(row, ()) for each in contents for row in each.writes))
 
     def _is_called_empty(self, view: View, host: str) -> bool:
-        if not view.connected or evacuations.emptying(view, host).waits:
+        if not view.connected or evacuations.evacuation_progress(view, host).wait_reasons:
             return False
         told = state(self._world.master, view.service, {})
         inventory = parse_state(told, frozenset(roles_of(view)))

@@ -8,8 +8,8 @@ from collections import ChainMap
 from collections.abc import Mapping
 from dataclasses import replace
 
-from holdfast.core import orders as od
-from holdfast.core.placement.owner import POD
+from holdfast.core import operator_commands as od
+from holdfast.core.placement.owner import POD_LABEL
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.rebuild import decisions, older_copy
@@ -104,7 +104,7 @@ class Rebuilds(Part):
                 self._rules -= {"WRITES", "TWO"}
 
     def ordered(self, verb, target, fields, answer) -> None:
-        if verb is od.Verb.VOLUMES_RESTORE:
+        if verb is od.CommandVerb.VOLUMES_RESTORE:
             self.removed.pop(target, None)
             self._has_returned = True
             # A copy that is made before the answer lacks the return, too.
@@ -174,7 +174,7 @@ class Rebuilds(Part):
         """To Mesos, an instance that has left its data looks stopped on a quarantined volume."""
         view = self.world.newest.view
         for each in view.quarantined.values():
-            pod = view.pods.get(each.labels.get(POD, ""))
+            pod = view.pods.get(each.labels.get(POD_LABEL, ""))
             if each.kind == "volume" and pod and not pod.reservation:
                 self.world.moves.data.on(each.id).named = True
 
@@ -197,7 +197,7 @@ class Rebuilds(Part):
         """The operator checks svc.yml, and resumes the deployment if it is the right one."""
         if self.world.target.pods[0].tasks[0].env.get(VERSION) != WRONG:
             for service in self.world.services:
-                service.order(od.Verb.PLAN_CONTINUE, "deploy")
+                service.order(od.CommandVerb.PLAN_CONTINUE, "deploy")
 
     def copy_records(self) -> None:
         if self.world.newest.alive and self.world.newest.ledger.framework_id:

@@ -35,7 +35,10 @@ WAYS = {
     "a return that the records lack": (
         *("local", RETURNED),
         (older_copy, "_has_returned", lambda *_: False),  # the master has forgotten the tasks
-        *((module, "doubt_copies", lambda ledger, name: None) for module in (older_copy, tracker)),
+        *(
+            (module, "forget_move_copies", lambda ledger, name: None)
+            for module in (older_copy, tracker)
+        ),
     ),
 }
 

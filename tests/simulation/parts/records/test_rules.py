@@ -4,7 +4,7 @@ import pytest
 
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.plans import job_runner
-from holdfast.core.replicated import adoption, changes, supply
+from holdfast.core.replicated import changes, claim_corrections, supply
 from holdfast.core.volumes import from_agent
 from holdfast.rebuild import decisions, older_copy
 from tests.sampling import sample
@@ -12,8 +12,8 @@ from tests.simulation.parts.records.stories import story
 from tests.simulation.run import report
 from tests.simulation.stamps import Stamps
 
-AS_RECORDED = from_agent, "unless_new", lambda ledger, pod: pod
-AS_FOUND = supply, "on_data", lambda ledger, pod: pod
+AS_RECORDED = from_agent, "skip_first_time_work_if_used", lambda ledger, pod: pod
+AS_FOUND = supply, "for_start_on_data", lambda ledger, pod: pod
 AS_COPIED = older_copy, "checked_copy", lambda copy, cluster: (copy, [])
 
 BACK = "130:rebuild:0,150:go_back:0"
@@ -34,7 +34,7 @@ WAYS = {
     "a copy amid a restore": ("PREPARED", "backed_up", f"50:restore_backup:0,{OLDER}", AS_COPIED),
     "a restore amid a replacement": (
         *("PREPARED", "backed_up", "50:start_empty:0,61:restore_backup:0"),
-        ("holdfast.core.instances.replace.spared_by_restore", lambda ledger, pod: {}),
+        ("holdfast.core.instances.replace.tasks_skipped_by_restore", lambda ledger, pod: {}),
     ),
     "a move that the copy lacks": (
         *(
@@ -42,12 +42,12 @@ WAYS = {
             "local",
             "45:copy_records:0,50:pod_move:0,130:end_tasks:0,130:restore_records:0",
         ),
-        (UnexpectedResources, "unrecorded", lambda self, pools: {}),
+        (UnexpectedResources, "find_unrecorded_volumes", lambda self, pools: {}),
     ),
     "a scale-in": (
         *("DECIDED", "replicated", "70:scale:0,100:rebuild:0,120:scale:0"),
-        (changes, "is_removed", lambda ledger, name: False),
-        (adoption, "is_removed", lambda ledger, name: False),
+        (changes, "is_removed_instance", lambda ledger, name: False),
+        (claim_corrections, "is_removed_instance", lambda ledger, name: False),
     ),
     "a wrong svc.yml": (
         *("DECIDED", "local", "50:rebuild_wrongly:0"),

@@ -37,7 +37,7 @@ def test_a_target_that_an_unrecorded_receiver_holds_is_not_reserved_again(monkey
     faults = "49:reserved/copy_records:0,50:pod_move:0,56:restore_records:0,70:restore_records:0"
     outcome = story(faults)
     assert not outcome.violations, report(outcome, 40)
-    monkeypatch.setattr(tracker, "note_missed_receiver", lambda ledger, status: None)
+    monkeypatch.setattr(tracker, "confirm_target_if_receiver", lambda ledger, status: None)
     assert any(text.startswith("REFUSED") for text in story(faults).violations)
 
 
@@ -61,7 +61,7 @@ def test_only_a_stamp_shows_a_newer_volume_on_a_lost_agent(monkeypatch, has_stam
     world = briefly(1, faults, 30.0, "mixed of records moves")
     assert not world.judge.violations
     assert not world.newest.view.quarantined
-    assert not world.newest.view.link.unrecorded
+    assert not world.newest.view.mesos_link.unrecorded_task_ids
     assert bool(world.newest.view.pods["db-0"].wrong_volumes) == has_stamps
     assert has_stamps or world.newest.view.pods["db-0"].has_live_tasks
 
@@ -108,7 +108,7 @@ def test_a_rebuild_keeps_the_data_of_an_instance_that_was_added_again_and_has_no
     faults = "70:scale:0,99:storage_away:0,100:scale:0,103:rebuild:0"
     world = briefly(1, faults, 30.0, "records of replicated")
     assert not world.judge.violations
-    (volume,) = world.newest.view.pods["db-1"].replicated
+    (volume,) = world.newest.view.pods["db-1"].replicated_volume_ids
     assert any(f"db-1 is kept in its storage as {volume}" in line for line in world.trace)
     assert any("may get its former volumes" in line for line in decisions.LOST.values())
 

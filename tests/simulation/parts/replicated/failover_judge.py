@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.encode import retired_from_json
-from holdfast.core.records.moves import MOVES, Move, move_from_json
+from holdfast.core.records.moves import MOVES_FOLDER, Move, move_from_json
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.reservations import Reservation
 from holdfast.mesos.messages import TaskState
@@ -71,24 +71,28 @@ class FailoverJudge:
             if path.startswith("retired/") and data is not None and path not in self._known:
                 self._known.add(path)
                 found.append(retired_from_json(data))
-            elif path.startswith(MOVES):
-                self.moves.pop(path.removeprefix(MOVES), None)
+            elif path.startswith(MOVES_FOLDER):
+                self.moves.pop(path.removeprefix(MOVES_FOLDER), None)
                 if data is not None:
-                    self.moves[path.removeprefix(MOVES)] = move_from_json(data)
+                    self.moves[path.removeprefix(MOVES_FOLDER)] = move_from_json(data)
         left = [each for each in found if each.reason.code is CauseCode.FAILED_OVER]
-        self.executors.update(each.former.executor_id for each in left)
+        self.executors.update(each.former_record.executor_id for each in left)
         self.last.update((each.pod, self._judge.now) for each in left)
         self._judge.counts["failovers"] += len(left)
         self._judge.counts["moved"] += sum(each.reason.code is CauseCode.MOVED for each in found)
         by_timer = [each for each in left if not self._has_other_reason(each)]
         for each in by_timer:
-            if why := self._too_early(each, before.get(each.pod, each.former)) or self._disaster(
-                by_timer
-            ):
+            if why := self._too_early(
+                each, before.get(each.pod, each.former_record)
+            ) or self._disaster(by_timer):
                 self._judge.violate("EARLY", f"{each.pod} fails over {why}")
         for name, pod in self._judge.plans.pods.items():
             held = before[name].reservation if name in before else None
-            if pod.replicated and pod.reservation and not (held and _same(held, pod.reservation)):
+            if (
+                pod.replicated_volume_ids
+                and pod.reservation
+                and not (held and _same(held, pod.reservation))
+            ):
                 self._placed(pod, pod.reservation)
 
     def _has_other_reason(self, left: Retired) -> bool:
@@ -96,13 +100,13 @@ class FailoverJudge:
         return (
             judge.now - self.ordered.get(left.pod, -1e9) <= ORDER_SECONDS
             or left.reservation.agent_id in judge.recovery.gone
-            or left.former.executor_id in judge.failed_attaches
+            or left.former_record.executor_id in judge.failed_attaches
         )
 
     def _too_early(self, left: Retired, was: Pod) -> str:
         """`was` has the id that its agent had. The same step may have stored a new one."""
         judge = self._judge
-        policy = judge._target.pod(left.former.type).failover
+        policy = judge._target.pod(left.former_record.type).failover
         if policy is None:
             return "without a policy"
         if not any(task.live for task in left.tasks):
@@ -121,7 +125,7 @@ class FailoverJudge:
         rule, count = judge._target.disaster, sum(pod.count for pod in judge._target.pods)
         lost = [
             max(task.since for task in pod.tasks)
-            for pod in (*judge.plans.pods.values(), *(each.former for each in failing_over))
+            for pod in (*judge.plans.pods.values(), *(each.former_record for each in failing_over))
             if pod.tasks and all(task.uncertain for task in pod.tasks)
             if all(task.message.code is CauseCode.OTHER for task in pod.tasks)
             if pod.index < judge._target.pod(pod.type).count
@@ -140,7 +144,7 @@ class FailoverJudge:
             return
         peers = (each for each in judge.plans.pods.values() if each.type == pod.type)
         taken = {each.reservation.hostname for each in peers if each.reservation and spec.placement}
-        doubted = judge.schedulers[-1].ledger.replicated.unfit
+        doubted = judge.schedulers[-1].ledger.replicated.unfit_agents
         for other in judge.agents:
             is_open = other.reachable and other.hostname not in taken and other.id not in doubted
             has_offered = judge.now - other.last_registered > OFFER_SECONDS

@@ -7,7 +7,7 @@ from functools import partial
 
 from holdfast.agent.ceph.rules.claim import image_name
 from holdfast.agent.ceph.rules.fence import change_claim
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast_executor.contract.replicated import replicated_ids
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.simulation.faults import OF_HOSTS as OF_ANY_HOST
@@ -178,7 +178,7 @@ def image_replaced(world: World, pick: int) -> None:
 def _bring_back_to_destroy(world: World, id_: str, image_id: str) -> None:
     """The other image is never destroyed. The operator types the commands that the refusal has."""
     known = world.newest.view.replicas
-    volume, trouble = known.volumes.get(id_), known.troubles.get(id_)
+    volume, trouble = known.volumes.get(id_), known.failures.get(id_)
     if volume and volume.destroy and trouble and f"trash restore pool/{image_id}`" in trouble.text:
         world.log(f"operator: rbd rename, and rbd trash restore pool/{image_id}")
         own = world.storage.cluster.trash.pop(image_id)
@@ -232,41 +232,41 @@ def _pod(world: World, pick: int) -> str:
 
 
 def pod_failover(world: World, pick: int) -> None:
-    world.order(od.Verb.POD_FAILOVER, _pod(world, pick))
+    world.order(od.CommandVerb.POD_FAILOVER, _pod(world, pick))
 
 
 def pod_failover_forced(world: World, pick: int) -> None:
-    world.order(od.Verb.POD_FAILOVER, _pod(world, pick), force=True)
+    world.order(od.CommandVerb.POD_FAILOVER, _pod(world, pick), force=True)
 
 
 def pod_replace_named(world: World, pick: int) -> None:
     name = _pod(world, pick)
-    world.order(od.Verb.POD_REPLACE, name, empty=(name,))
+    world.order(od.CommandVerb.POD_REPLACE, name, empty=(name,))
 
 
 def pod_move(world: World, pick: int) -> None:
-    world.order(od.Verb.POD_MOVE, _pod(world, pick), max_pause=(None, 20.0)[pick // 4 % 2])
+    world.order(od.CommandVerb.POD_MOVE, _pod(world, pick), max_pause=(None, 20.0)[pick // 4 % 2])
 
 
 def pod_move_to(world: World, pick: int) -> None:
     """To any host: it may be its own, or one that the rules forbid."""
-    world.order(od.Verb.POD_MOVE, _pod(world, pick), to=_agent(world, pick // 4).hostname)
+    world.order(od.CommandVerb.POD_MOVE, _pod(world, pick), to=_agent(world, pick // 4).hostname)
 
 
 def pod_move_cancel(world: World, pick: int) -> None:
-    world.order(od.Verb.POD_MOVE_CANCEL, _pod(world, pick))
+    world.order(od.CommandVerb.POD_MOVE_CANCEL, _pod(world, pick))
 
 
 def empty_host(world: World, pick: int) -> None:
     """Local volumes are copied in the simulation of moves, and not here."""
     agent = world.storage.agent_of(_pod(world, pick))
     if agent is not None and not any(pod.volumes for pod in world.target.pods):
-        world.order(od.Verb.MAINTENANCE_MOVE, agent.hostname)
+        world.order(od.CommandVerb.MAINTENANCE_MOVE, agent.hostname)
 
 
 def grow(world: World, pick: int) -> None:
     target = _pod(world, pick) if pick % 3 else "db"
-    world.order(od.Verb.VOLUMES_GROW, target, size=1100 + pick % 900, path="data")
+    world.order(od.CommandVerb.VOLUMES_GROW, target, size=1100 + pick % 900, path="data")
 
 
 def fills(world: World, pick: int) -> None:
@@ -275,14 +275,14 @@ def fills(world: World, pick: int) -> None:
 
 
 def snapshot(world: World, pick: int) -> None:
-    world.order(od.Verb.VOLUMES_SNAPSHOT, _pod(world, pick), name=f"manual-{pick % 2}")
+    world.order(od.CommandVerb.VOLUMES_SNAPSHOT, _pod(world, pick), name=f"manual-{pick % 2}")
 
 
 def _volume(world: World, pick: int) -> str | None:
     """Mostly one that no instance uses."""
     known = world.newest.view.replicas
     left = [v.id for v in known.volumes.values() if v.left is not None or pick % 5 == 4]
-    return chosen(sorted((*left, *known.foreign())), pick)
+    return chosen(sorted((*left, *known.unrecorded_images())), pick)
 
 
 def _snapshot(world: World, pick: int) -> str | None:
@@ -290,12 +290,12 @@ def _snapshot(world: World, pick: int) -> str | None:
     return chosen([f"{i.name.rpartition('.')[2]}@{s}" for i in images for s in i.snapshots], pick)
 
 
-def _order(verb: od.Verb, choose: Callable[[World, int], str | None]) -> Switch:
+def _order(verb: od.CommandVerb, choose: Callable[[World, int], str | None]) -> Switch:
     def fault(world: World, pick: int) -> None:
         target, more = choose(world, pick), {}
-        if verb is od.Verb.VOLUMES_RESTORE:
+        if verb is od.CommandVerb.VOLUMES_RESTORE:
             more = {"force": pick % 2 == 1}
-        elif verb is od.Verb.VOLUMES_DESTROY and target in world.judge.foreign and pick % 2:
+        elif verb is od.CommandVerb.VOLUMES_DESTROY and target in world.judge.foreign and pick % 2:
             more = {"owner": NEIGHBOUR}
         if target is not None:
             world.order(verb, target, **more)
@@ -312,7 +312,7 @@ def restored_in_update(world: World, pick: int) -> None:
     def restore() -> None:
         newest = world.newest
         if newest.alive and newest.listens and newest.view.replicas.storages:
-            world.order(od.Verb.VOLUMES_RESTORE, target, force=True)
+            world.order(od.CommandVerb.VOLUMES_RESTORE, target, force=True)
         else:
             world.clock.after(0.2, restore)
 
@@ -348,11 +348,11 @@ ORDERS = _named(
     *(pod_failover, pod_failover_forced, pod_replace_named, grow, snapshot),
     *(pod_move, pod_move_to, pod_move_cancel, empty_host),
 ) | {
-    "restore_volume": _order(od.Verb.VOLUMES_RESTORE, _volume),
-    "restore_snapshot": _order(od.Verb.VOLUMES_RESTORE, _snapshot),
-    "destroy_volume": _order(od.Verb.VOLUMES_DESTROY, _volume),
-    "destroy_snapshot": _order(od.Verb.VOLUMES_DESTROY, _snapshot),
-    "forget_volume": _order(od.Verb.VOLUMES_FORGET, _volume),
+    "restore_volume": _order(od.CommandVerb.VOLUMES_RESTORE, _volume),
+    "restore_snapshot": _order(od.CommandVerb.VOLUMES_RESTORE, _snapshot),
+    "destroy_volume": _order(od.CommandVerb.VOLUMES_DESTROY, _volume),
+    "destroy_snapshot": _order(od.CommandVerb.VOLUMES_DESTROY, _snapshot),
+    "forget_volume": _order(od.CommandVerb.VOLUMES_FORGET, _volume),
 }
 OWN = OF_MACHINES | OF_STORAGE | ORDERS | _named(old_records, rebuild, image_replaced)
 

@@ -8,7 +8,11 @@ from holdfast.agent.ceph.rules.claim import Claim
 from holdfast.agent.ceph.rules.fence import LEAST_BLOCK_SECONDS
 from holdfast.core.records.encode import pod_from_json
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.replicated import REPLICATED, VOLUME, ReplicatedVolume
+from holdfast.core.records.replicated import (
+    REPLICATED_FOLDER,
+    REPLICATED_VOLUME_CODEC,
+    ReplicatedVolume,
+)
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, ServiceSpec
 from holdfast.state.store import Writes
@@ -80,10 +84,10 @@ class StorageJudge(Judge, Watch):
             if pod.executor_id in self.failovers.executors:
                 self.left_running.update(task.id for task in pod.tasks if task.uncertain)
         for path, data in writes:
-            if path.startswith(REPLICATED):
-                former = self.volumes.pop(path.removeprefix(REPLICATED), None)
+            if path.startswith(REPLICATED_FOLDER):
+                former = self.volumes.pop(path.removeprefix(REPLICATED_FOLDER), None)
                 if data is not None:
-                    self._note_volume(former, VOLUME.from_json(data))
+                    self._note_volume(former, REPLICATED_VOLUME_CODEC.from_json(data))
             elif path.startswith("pods/") and data is not None:
                 self._note_work(pod_from_json(data))
 
@@ -97,16 +101,16 @@ class StorageJudge(Judge, Watch):
     def _note_work(self, pod: Pod) -> None:
         """Remember what the records know to be done on its volumes, and who gives one up."""
         for task in pod.tasks:
-            ended = task.state is TaskState.FINISHED and task.reached
+            ended = task.state is TaskState.FINISHED and task.goal_reached_under
             if (ended or task.state is TaskState.RUNNING) and not task.paused:
-                for id_ in pod.mounted:
+                for id_ in pod.mounted_replicated_ids:
                     self._done.setdefault(id_, set()).update({SERVED, task.name if ended else ""})
-        for name in self.added.intersection(pod.spared):
-            if not any(name in self._done.get(id_, ()) for id_ in pod.replicated):
+        for name in self.added.intersection(pod.tasks_counted_as_done):
+            if not any(name in self._done.get(id_, ()) for id_ in pod.replicated_volume_ids):
                 self.violate("SKIPPED", f"{name} of {pod.name} counts as done, and never was")
         is_named = self.now - self.named.get(pod.name, -1e9) <= LATELY
         for (name, _), (id_, _) in self._last.items():
-            if name == pod.name and id_ not in pod.replicated and is_named:
+            if name == pod.name and id_ not in pod.replicated_volume_ids and is_named:
                 self._given_up[id_] = self.now
 
     def give_up(self, id_: str) -> None:

@@ -7,7 +7,7 @@ from holdfast.agent.ceph.rules import manage
 from holdfast.agent.ceph.rules import requests as ask
 from holdfast.agent.ceph.rules.claim import RESTORES, decode, image_name
 from holdfast.agent.ceph.rules.fence import change_claim
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.rebuild.choices import CannotRebuild, Choices
 from holdfast.rebuild.cluster import parse_cluster
 from holdfast.rebuild.framework import rebuild
@@ -70,14 +70,17 @@ def run_lost_midway(world: World, midway: Midway) -> None:
     if f"`holdfast volumes restore {former}`" not in told:
         judge.violate("GUESS", f"db-0 waits, and does not name {former}: {told}")
     judge.undecided.clear()
-    world.order(od.Verb.VOLUMES_RESTORE, former)
+    world.order(od.CommandVerb.VOLUMES_RESTORE, former)
     _await_all(world)
 
 
 def replacement(world: World) -> str:
     """The new volume exists, and was never mounted."""
-    former, known = world.newest.view.pods["db-0"].replicated[0], set(world.storage.cluster.claims)
-    world.order(od.Verb.POD_REPLACE, "db-0", empty=("db-0",), force=True)
+    former, known = (
+        world.newest.view.pods["db-0"].replicated_volume_ids[0],
+        set(world.storage.cluster.claims),
+    )
+    world.order(od.CommandVerb.POD_REPLACE, "db-0", empty=("db-0",), force=True)
 
     def is_created() -> bool:
         claims = world.storage.cluster.claims
@@ -91,14 +94,17 @@ def forget(world: World) -> str:
     """The pool takes no new volume, and the former one is forgotten."""
     world.storage.cluster.troubles[Trouble.UNFIT] = world.clock.now + 150.0
     former = replacement(world)
-    world.order(od.Verb.VOLUMES_FORGET, former)
+    world.order(od.CommandVerb.VOLUMES_FORGET, former)
     world.clock.run_until(world.clock.now + 30.0)
     return former
 
 
 def restore(world: World) -> str:
     """This service has no backups. The pool gets what the first launch of a restore leaves."""
-    former, pool = world.newest.view.pods["db-0"].replicated[0], Pool(world.storage.cluster)
+    former, pool = (
+        world.newest.view.pods["db-0"].replicated_volume_ids[0],
+        Pool(world.storage.cluster),
+    )
     claim, _ = pool.read_claim(image_name(world.spec.name, former))
     manage.change(pool, world.spec.name, ask.Create("half", claim.owner, 1000, claim.epoch + 1))
     image, launch = image_name(world.spec.name, "half"), RESTORES + claim.launch
@@ -113,7 +119,7 @@ def deletion(world: World) -> str:
     """db-0 has served on a new volume, whose image an administrator deletes."""
     former = replacement(world)
     world.clock.run_until(world.clock.now + 60.0)
-    latest = world.newest.view.pods["db-0"].replicated[0]
+    latest = world.newest.view.pods["db-0"].replicated_volume_ids[0]
     del world.storage.cluster.images[image_name(world.spec.name, latest)]
     world.judge.give_up(latest)
     return former

@@ -5,8 +5,8 @@ from typing import Any
 
 from holdfast.agent.ceph.rules.claim import Claim, decode, image_name
 from holdfast.core import effects as ef
-from holdfast.core import orders as od
-from holdfast.core.errors import Outcome
+from holdfast.core import operator_commands as od
+from holdfast.core.errors import CommandOutcome
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.recovery.proposal import FAIL_OVER
 from holdfast.state.store import Writes
@@ -89,7 +89,7 @@ class Storage(Part):
                 self.reached(Moment(move.phase.value), name, move.target_host)
         for name, was in pods.items():
             now = judge.plans.pods.get(name)
-            if now is None or was.reservation is None or not was.replicated:
+            if now is None or was.reservation is None or not was.replicated_volume_ids:
                 continue
             if was.executor_id in judge.failovers.executors - left:
                 self.reached(Moment.FAILED_OVER, name, was.reservation.hostname)
@@ -99,40 +99,44 @@ class Storage(Part):
     def ordered(self, verb, target, fields, answer) -> None:
         judge, now = self.judge, self.clock.now
         named = [*fields.get("empty", ())]
-        if verb is od.Verb.VOLUMES_RESTORE and (owner := self.owner(target)):
+        if verb is od.CommandVerb.VOLUMES_RESTORE and (owner := self.owner(target)):
             named.append(owner)
             answer.add_done_callback(lambda told: self._given_back(target, told.result()))
-        if verb is od.Verb.VOLUMES_FORGET and self._blocks_a_start(target):
+        if verb is od.CommandVerb.VOLUMES_FORGET and self._blocks_a_start(target):
             judge.give_up(target)
         for name in named:
             judge.named[name] = now
         seen = (each for each in fields.get("seen", ()) if each.startswith(FAIL_OVER))
         failing = [each.removeprefix(f"{FAIL_OVER} ") for each in seen]
-        for name in [target] if verb is od.Verb.POD_FAILOVER else failing:
+        for name in [target] if verb is od.CommandVerb.POD_FAILOVER else failing:
             judge.failovers.ordered[name] = now
             if fields.get("force"):
                 judge.plans.overruled.add(name)
-        if verb is od.Verb.PLAN_RESTART and fields["step"]:
+        if verb is od.CommandVerb.PLAN_RESTART and fields["step"]:
             judge.run_again.add(fields["step"].partition(":")[0])
 
     def _blocks_a_start(self, id_: str) -> bool:
         """Return whether it is of a former installation. To forget it is to start EMPTY."""
         view = self.world.newest.view
-        is_used = any(id_ in pod.replicated for pod in view.pods.values())
+        is_used = any(id_ in pod.replicated_volume_ids for pod in view.pods.values())
         stored = self.cluster.claims.get(image_name(view.service.name, id_))
-        own = (view.framework_id, *view.former_ids)
+        own = (view.framework_id, *view.former_framework_ids)
         is_former = stored is not None and decode(stored[0]).owner.framework_id not in own
-        return id_ in view.replicas.foreign() and is_former and not is_used
+        return id_ in view.replicas.unrecorded_images() and is_former and not is_used
 
     def owner(self, volume: str) -> str:
         """Return the instance of a replicated volume or of its snapshot; "" for any other."""
         known, id_ = self.world.newest.view.replicas, volume.partition("@")[0]
         if id_ in known.volumes:
             return known.volumes[id_].pod
-        return known.foreign()[id_][1].claim.owner.pod if id_ in known.foreign() else ""
+        return (
+            known.unrecorded_images()[id_][1].claim.owner.pod
+            if id_ in known.unrecorded_images()
+            else ""
+        )
 
     def _given_back(self, volume: str, reply: ef.Reply) -> None:
-        if reply.outcome is Outcome.DONE:
+        if reply.outcome is CommandOutcome.DONE:
             self.seen.add("a snapshot is restored" if "@" in volume else "a volume is restored")
 
     # -- the end of a run -------------------------------------------------------------------------
@@ -152,11 +156,11 @@ class Storage(Part):
         """A damaged volume that its instance has left is no fault. Its owner forgets it."""
         for id_, volume in sorted(self.world.newest.view.replicas.volumes.items()):
             if id_ in self.damaged and volume.left and not (volume.destroy or volume.foreign):
-                self.world.order(od.Verb.VOLUMES_FORGET, id_)
+                self.world.order(od.CommandVerb.VOLUMES_FORGET, id_)
 
     def agrees(self, words, found):
         """The operator decides about volumes of other installations, and forgets lost ones."""
-        id_, foreign = words[-1], self.world.newest.view.replicas.foreign()
+        id_, foreign = words[-1], self.world.newest.view.replicas.unrecorded_images()
         if words[0] != "volumes" or id_ not in foreign:
             return id_ in self.damaged if words[:2] == ["volumes", "forget"] else None
         image = foreign[id_][1]
@@ -171,7 +175,9 @@ class Storage(Part):
         return forgets == (words[1] == "forget")
 
     def _has_later_twin(self, claim: Claim) -> bool:
-        images = (image for _, image in self.world.newest.view.replicas.foreign().values())
+        images = (
+            image for _, image in self.world.newest.view.replicas.unrecorded_images().values()
+        )
         twins = (each.claim for each in images if each.claim.owner == claim.owner)
         return any(each.formatted and each.epoch > claim.epoch for each in twins)
 
@@ -200,7 +206,7 @@ class Storage(Part):
                     executor.pod.rpartition("-")[0]
                 ).replicated_volumes:
                     mount = mounts.get(paths.get(wanted.path))
-                    size = max(wanted.size_mb, ledger.ordered_size(executor.pod, wanted.path))
+                    size = max(wanted.size_mb, ledger.requested_size(executor.pod, wanted.path))
                     if why := self._unsound(mount, size):
                         yield f"volume {wanted.path} of {executor.pod} {why}"
 
@@ -225,7 +231,7 @@ class Storage(Part):
         self.world._become_whole()
         agent, policy = self.agent_of("db-0"), self.world.target.pod("db").failover
         alone = all(self.agent_of(name) is not agent for name in self.world.pod_names()[1:])
-        can = policy and alone and self.judge.plans.pods["db-0"].replicated
+        can = policy and alone and self.judge.plans.pods["db-0"].replicated_volume_ids
         if not can or self.judge.violations or not self._is_calm():
             return
         scheduler, former = self.world.newest, set(agent.executors)

@@ -85,9 +85,9 @@ _TIMED_OUT = Fault.UNREACHABLE, "timed out"
 class StorageScheduler(Scheduler):
     def _core_options(self, stored):
         options, storages = super()._core_options(stored), dict.fromkeys((STORAGE, OTHER))
-        return options | {"conduct": replace(options["conduct"], storages=storages)}
+        return options | {"core_settings": replace(options["core_settings"], storages=storages)}
 
-    def _ask(self, question: ef.Question) -> None:
+    def _ask(self, question: ef.ExternalRequest) -> None:
         if isinstance(question, ef.AskStorage):
             self._clock.after(0.0, lambda: self.world.storage.requests.send(question, self))
         else:
@@ -96,6 +96,6 @@ class StorageScheduler(Scheduler):
     def _tick_seconds(self) -> float:
         """It looks as often as the engine while a failover is near."""
         cores = (service.core for service in self.framework._services.values())
-        deadlines = (v.deadline for core in cores for v in core._parts.recovery.verdicts.values())
+        deadlines = (v.deadline for core in cores for v in core._parts.recovery.decisions.values())
         is_near = any(each and -2.0 < each - self._time() < 30.0 for each in deadlines)
         return 1.0 if is_near else min(10.0, super()._tick_seconds())

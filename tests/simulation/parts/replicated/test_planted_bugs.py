@@ -10,7 +10,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.recovery import decision, policy
 from holdfast.core.replicated import (
     changes,
-    foreign,
+    foreign_volumes,
     lost_restores,
     near_copy,
     runner,
@@ -80,7 +80,7 @@ def _after_failover(patch, change):
 
 
 def fails_over_to_a_new_volume(patch):
-    _after_failover(patch, lambda pod: replace(pod, replicated=()))
+    _after_failover(patch, lambda pod: replace(pod, replicated_volume_ids=()))
 
 
 def forgets_what_has_finished(patch):
@@ -88,7 +88,7 @@ def forgets_what_has_finished(patch):
 
 
 def runs_the_replace_hook(patch):
-    _after_failover(patch, lambda pod: replace(pod, hook="replace"))
+    _after_failover(patch, lambda pod: replace(pod, pending_hook="replace"))
 
 
 def does_not_look_for_lost_volumes(patch):
@@ -101,12 +101,12 @@ def goes_by_old_records(patch):
 
 
 def holds_nothing_back(patch):
-    patch.setattr(runner, "hold_back", lambda ledger: ())
+    patch.setattr(runner, "hold_doubtful_volumes", lambda ledger: ())
 
 
 def trusts_a_restore(patch):
     for module in (lost_restores, supply):
-        patch.setattr(module, "was_being_filled", lambda *arguments: False)
+        patch.setattr(module, "was_restore_target", lambda *arguments: False)
 
 
 def forgets_only_in_the_records(patch):
@@ -118,11 +118,11 @@ def goes_back_from_a_forgotten_volume(patch):
 
 
 def overlooks_a_deleted_image(patch):
-    patch.setattr(runner, "matters", lambda ledger, id_, image: image.size_mb is not None)
+    patch.setattr(runner, "is_relevant_image", lambda ledger, id_, image: image.size_mb is not None)
 
 
 def recommends_any_foreign_volume(patch):
-    patch.setattr(foreign, "_recency", lambda claim: 0)
+    patch.setattr(foreign_volumes, "_recency", lambda claim: 0)
 
 
 def spares_all_after_a_snapshot(patch):
@@ -134,16 +134,16 @@ def lets_a_replay_hide_the_damage(patch):
 
 
 def destroys_what_is_left(patch):
-    updated = runner.brought_up_to_date
+    updated = runner.refreshed_record
 
     def brought_up_to_date(ledger: Ledger, volume, now):
         return replace(updated(ledger, volume, now), destroy=volume.left is not None)
 
-    patch.setattr(runner, "brought_up_to_date", brought_up_to_date)
+    patch.setattr(runner, "refreshed_record", brought_up_to_date)
 
 
 def thins_out_all_snapshots(patch):
-    patch.setattr(changes, "SCHEDULED", "")
+    patch.setattr(changes, "SCHEDULED_PREFIX", "")
 
 
 def takes_no_snapshots(patch):
@@ -155,8 +155,10 @@ def takes_snapshots_of_damage(patch):
 
 
 def _decides(patch, change):
-    decided = decision._with_replicas
-    patch.setattr(decision, "_with_replicas", lambda name, *more: decided(name, *change(*more)))
+    decided = decision._decide_with_replicas
+    patch.setattr(
+        decision, "_decide_with_replicas", lambda name, *more: decided(name, *change(*more))
+    )
 
 
 def does_not_wait(patch):
@@ -175,8 +177,8 @@ def prefers_distance(patch):
 
 
 def forgets_volumes_in_an_uninstall(patch):
-    patch.setattr(uninstall, "remaining", lambda ledger: [])
-    patch.setattr(uninstall, "left", lambda ledger: ())
+    patch.setattr(uninstall, "remaining_volumes", lambda ledger: [])
+    patch.setattr(uninstall, "untouched_images", lambda ledger: ())
 
 
 FROZEN = "40:on/frozen:900"

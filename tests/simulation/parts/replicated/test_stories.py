@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from tests.sampling import sample
 from tests.simulation.agent import REGION
 from tests.simulation.parts.replicated.condition_judge import StorageConditionJudge
@@ -193,7 +193,9 @@ def test_the_snapshots_from_before_a_damage_are_kept_and_recommended(monkeypatch
 
     def judge(*arguments):
         found = judged(*arguments)
-        texts.extend(str(each.remedies[1]) for each in found if each.code is Code.VOLUME_DAMAGED)
+        texts.extend(
+            str(each.remedies[1]) for each in found if each.code is ConditionCode.VOLUME_DAMAGED
+        )
         return found
 
     monkeypatch.setattr(StorageConditionJudge, "_judge", judge)

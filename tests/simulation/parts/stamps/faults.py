@@ -4,7 +4,7 @@ import copy
 import random
 from functools import partial
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from tests.simulation import faults
 from tests.simulation.faults import Fault
 from tests.simulation.machine import Folder
@@ -59,7 +59,7 @@ def put_back(world: World, pick: int) -> None:
 def accept(world: World, pick: int) -> None:
     names = [name for name, pod in world.newest.view.pods.items() if pod.wrong_volumes]
     if name := chosen(sorted(names), pick):
-        world.order(od.Verb.POD_RESTART, name, accept=(name,), force=True)
+        world.order(od.CommandVerb.POD_RESTART, name, accept=(name,), force=True)
 
 
 def refuse_stamps(world: World, pick: int) -> None:

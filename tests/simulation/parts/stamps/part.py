@@ -2,11 +2,11 @@
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.errors import Outcome
+from holdfast.core import operator_commands as od
+from holdfast.core.errors import CommandOutcome
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.encode import retired_from_json
-from holdfast.core.records.unrecorded import runs
+from holdfast.core.records.unrecorded import is_live_status
 from holdfast_executor.contract.stamp import decode_stamp
 from tests.simulation.machine import Folder, Volume
 from tests.simulation.part import Part
@@ -30,7 +30,7 @@ class WatchedFramework(TracedFramework):
             received += part.received(event)
         effects = super().step(events, now)
         for effect in effects:
-            if isinstance(effect, ef.Reply) and effect.outcome is Outcome.DONE:
+            if isinstance(effect, ef.Reply) and effect.outcome is CommandOutcome.DONE:
                 accepted = part.accepted(effect.id)
                 received[:] = [each for each in received if each[0] not in accepted]
         for effect in effects:
@@ -90,7 +90,9 @@ class StampFaults(Part):
         ledger, judge = self.world.newest.ledger, self.judge.stamps
         stamps = []
         if isinstance(event, ev.VolumesMeasured):
-            in_use = (s for id_, s in event.states.items() if id_ in ledger.index.volumes)
+            in_use = (
+                s for id_, s in event.states.items() if id_ in ledger.index.instance_by_volume
+            )
             stamps = list(filter(None, (decode_stamp(state.stamp) for state in in_use)))
         elif isinstance(event, ev.StatusReceived) and ledger.owner_of(event.status.task_id):
             stamps = [] if judge.has_other_records else event.status.signs.stamps
@@ -98,7 +100,7 @@ class StampFaults(Part):
             (each.volume, judge.writes_of_stamps[each.volume, each.generation], self.clock.now)
             for each in stamps
         ]
-        if isinstance(event, ev.StatusReceived) and writes and not runs(event.status):
+        if isinstance(event, ev.StatusReceived) and writes and not is_live_status(event.status):
             self._last_statuses[event.status.uuid] = event.status.task_id, writes
         if isinstance(event, od.RestartPod) and event.target in event.accept:
             pod = ledger.pods.get(event.target)

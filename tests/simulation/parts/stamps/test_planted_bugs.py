@@ -16,7 +16,7 @@ def takes_every_stamp(patch):
 
 
 def forgets_the_reports(patch):
-    patch.setattr(reports, "newest_record", lambda ledger, volume: volume.stamp)
+    patch.setattr(reports, "newest_stamp_record", lambda ledger, volume: volume.stamp)
 
 
 def does_not_store_the_last_stamp(patch):
@@ -38,26 +38,28 @@ def starts_on_the_source(patch):
 
 
 def repeats_first_time_work(patch):
-    patch.setattr(reports, "note_outdated", lambda ledger, name: "")
+    patch.setattr(reports, "protect_outdated_instance", lambda ledger, name: "")
 
 
 def prepares_accepted_data(patch):
-    patch.setattr(mismatches, "note_outdated", lambda ledger, name: "")
+    patch.setattr(mismatches, "protect_outdated_instance", lambda ledger, name: "")
 
 
 def expects_a_stamp_that_was_not_written(patch):
     count = launches.with_reported_stamps
 
     def one_further(ledger, held):
-        for id_, generation in ledger.observed.generations.items():
-            ledger.observed.generations[id_] = generation._replace(counter=generation.counter + 1)
+        for id_, generation in ledger.observed.stamp_generations.items():
+            ledger.observed.stamp_generations[id_] = generation._replace(
+                counter=generation.counter + 1
+            )
         return count(ledger, held)
 
     patch.setattr(launches, "with_reported_stamps", one_further)
 
 
 def never_accepts(patch):
-    patch.setattr(mismatches, "_accepted", lambda record: record)
+    patch.setattr(mismatches, "_accepted_record", lambda record: record)
 
 
 MOVED = "50:copy_records:0,55:pod_move:0,130:lose_targets:0,215:restore_zookeeper:0"

@@ -2,7 +2,7 @@
 
 import random
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from tests.simulation.faults import Fault, plan
 from tests.simulation.parts.triggers.services import PLANS
 
@@ -19,15 +19,15 @@ def hangs(world, pick):
 
 def start_by_hand(world, pick):
     """Unlike `plan_start`, it gives no parameter, so the run counts for the triggers."""
-    world.order(od.Verb.PLAN_START, PLANS[pick % len(PLANS)])
+    world.order(od.CommandVerb.PLAN_START, PLANS[pick % len(PLANS)])
 
 
 def pause_triggers(world, pick):
-    world.order(od.Verb.PLAN_INTERRUPT, PLANS[pick % len(PLANS)])
+    world.order(od.CommandVerb.PLAN_INTERRUPT, PLANS[pick % len(PLANS)])
 
 
 def skip_steps(world, pick):
-    world.order(od.Verb.PLAN_FORCE_COMPLETE, PLANS[pick % len(PLANS)])
+    world.order(od.CommandVerb.PLAN_FORCE_COMPLETE, PLANS[pick % len(PLANS)])
 
 
 OWN = {

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from functools import cache
 
 from holdfast.core.records.causes import has_code
-from holdfast.core.records.triggers import TRIGGER_RECORD, TRIGGERS, Trigger
+from holdfast.core.records.triggers import TRIGGER_RECORD_CODEC, TRIGGERS_FOLDER, Trigger
 from holdfast_executor.contract.launch import TaskLaunch
 from tests.simulation.judge import Judge
 from tests.simulation.machine import pod_of
@@ -68,12 +68,12 @@ class TriggerJudge(Judge):
                 self._new_target(data["id"])
             elif path == "deployed" and data is not None:
                 self._deployed = data["config"]
-            elif path == f"{TRIGGERS}cleanup" and data is not None:
-                self._note_shrink(TRIGGER_RECORD.from_json(data).counts.get("db"))
+            elif path == f"{TRIGGERS_FOLDER}cleanup" and data is not None:
+                self._note_shrink(TRIGGER_RECORD_CODEC.from_json(data).counts.get("db"))
         self._note_instances()
         for path, data in writes:
-            if path.startswith(TRIGGERS) and data is not None:
-                self._of_plan(TRIGGER_RECORD.from_json(data), wanted)
+            if path.startswith(TRIGGERS_FOLDER) and data is not None:
+                self._of_plan(TRIGGER_RECORD_CODEC.from_json(data), wanted)
         for path, data in writes:
             if path.startswith("pods/") and data is not None:
                 pod = self.plans.pods[path.removeprefix("pods/")]
@@ -109,7 +109,7 @@ class TriggerJudge(Judge):
             self._grown_from = None
         self._count = count
         instances = {
-            name: (_volumes(pod), pod.replaced, self._has_former_server(pod))
+            name: (_volumes(pod), pod.predecessor, self._has_former_server(pod))
             for name, pod in self.plans.pods.items()
         }
         if (instances, self._deployed) != self._instances:
@@ -137,12 +137,12 @@ class TriggerJudge(Judge):
     def _of_server(self, before, pod):
         task, former = pod.task("server"), before.get(pod.name)
         was = former and former.task("server")
-        if not task or not was or was.stopping or self.uninstalling:
+        if not task or not was or was.stop_cause or self.uninstalling:
             return
-        if any(has_code(task.stopping, code) for code in FOR_A_PLAN):
+        if any(has_code(task.stop_cause, code) for code in FOR_A_PLAN):
             ids = (task.config_id, self._target_id, self.plans._decided_for)
             same = self._have_one_server(ids)
-            if same and was.run != "restart" and task.run != "restart":
+            if same and was.plan_run != "restart" and task.plan_run != "restart":
                 self.violate("BESIDE", f"the server of {pod.name} restarts, which has not changed")
 
     def _of_leaving(self, before, pod):
@@ -194,8 +194,10 @@ class TriggerJudge(Judge):
 
     def _one_fails(self):
         servers = (pod.task("server") for pod in self.plans.pods.values())
-        fails = any(task.failures > 1 for pod in self.plans.pods.values() for task in pod.tasks)
-        return fails or any(task and not task.running and not task.stopping for task in servers)
+        fails = any(
+            task.failure_count > 1 for pod in self.plans.pods.values() for task in pod.tasks
+        )
+        return fails or any(task and not task.running and not task.stop_cause for task in servers)
 
     def _of_plan(self, record, wanted):
         """`wanted` are the instances before this commit, which may also change the count."""
@@ -277,4 +279,4 @@ def _traces(secret):
 
 def _volumes(pod):
     local = pod.reservation.volumes if pod.reservation else ()
-    return frozenset((*(each.id for each in local), *pod.replicated))
+    return frozenset((*(each.id for each in local), *pod.replicated_volume_ids))

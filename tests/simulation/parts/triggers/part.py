@@ -2,8 +2,8 @@
 
 from functools import partial
 
-from holdfast.core import orders as od
-from holdfast.core.errors import Outcome
+from holdfast.core import operator_commands as od
+from holdfast.core.errors import CommandOutcome
 from tests.simulation.agent import Agent
 from tests.simulation.part import Part
 from tests.simulation.parts.triggers.faults import OWN
@@ -56,16 +56,16 @@ class Triggers(Part):
     def ordered(self, verb, target, fields, answer):
         if target not in PLANS:
             return
-        if verb is od.Verb.PLAN_FORCE_COMPLETE:
+        if verb is od.CommandVerb.PLAN_FORCE_COMPLETE:
             self.judge.force(target)
-        elif verb is od.Verb.PLAN_CONTINUE and fields["phase"] is None:
+        elif verb is od.CommandVerb.PLAN_CONTINUE and fields["phase"] is None:
             self._words[target] += 1
             self.judge.paused.discard(target)
-        elif verb is od.Verb.PLAN_INTERRUPT and fields["phase"] is None:
+        elif verb is od.CommandVerb.PLAN_INTERRUPT and fields["phase"] is None:
             answer.add_done_callback(partial(self._paused, target, self._words[target]))
 
     def _paused(self, plan, words, answer):
-        if answer.result().outcome is Outcome.DONE and words == self._words[plan]:
+        if answer.result().outcome is CommandOutcome.DONE and words == self._words[plan]:
             self.judge.paused.add(plan)
 
     def heal(self):

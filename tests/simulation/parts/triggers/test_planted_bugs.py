@@ -27,7 +27,7 @@ def _after(patch, owner, name, change):
 
 
 def forgets_when_it_ran(patch):
-    _after(patch, runs, "adopted", lambda record, *_: replace(record, due_from=0.0))
+    _after(patch, runs, "record_to_continue_with", lambda record, *_: replace(record, due_from=0.0))
 
 
 def takes_the_deployment_for_growth(patch):
@@ -41,19 +41,19 @@ def takes_the_deployment_for_growth(patch):
 
 def loses_the_second_growth(patch):
     def settled(result, ledger, plan, now):
-        counts = growth.deployed_counts(ledger, ledger.triggers[plan].counts)
-        ledger.put_triggers(replace(ledger.triggers[plan], counts=counts, grown_at=0.0))
+        counts = growth.deployed_counts(ledger, ledger.trigger_records[plan].counts)
+        ledger.put_triggers(replace(ledger.trigger_records[plan], counts=counts, grown_at=0.0))
         return result
 
     _after(patch, runs, "complete_run", settled)
-    patch.setattr(runner._Plan, "_outdates", lambda *_: False)
+    patch.setattr(runner._TriggeredPlan, "_may_replace_run", lambda *_: False)
 
 
 def misses_a_change_in_mid_run(patch):
     def kept(result, record, inputs, now):
         return replace(result[0], run=record.run), result[1]
 
-    _after(patch, changes, "with_inputs", kept)
+    _after(patch, changes, "with_fingerprints", kept)
 
 
 def trusts_the_secret_of_its_predecessor(patch):
@@ -61,56 +61,58 @@ def trusts_the_secret_of_its_predecessor(patch):
         known = {name: mark for name, mark in record.inputs.items() if "secret" not in name}
         return replace(record, inputs=known)
 
-    sound = changes.with_inputs
+    sound = changes.with_fingerprints
 
     def with_inputs(record, inputs, now):
         first = {name: marks[-1] for name, marks in inputs.items() if marks and record.inputs}
         return sound(replace(record, inputs=first | dict(record.inputs)), inputs, now)
 
-    _after(patch, runs, "adopted", forgetful)
-    patch.setattr(changes, "with_inputs", with_inputs)
+    _after(patch, runs, "record_to_continue_with", forgetful)
+    patch.setattr(changes, "with_fingerprints", with_inputs)
 
 
 def overlooks_an_empty_volume(patch):
-    patch.setattr(changes, "data_mark", lambda ledger: ("the same",))
+    patch.setattr(changes, "volumes_fingerprint", lambda ledger: ("the same",))
 
 
 def waits_for_a_task_that_hangs(patch):
-    patch.setattr(runner._Plan, "_end_overdue", lambda *_: None)
+    patch.setattr(runner._TriggeredPlan, "_stop_overdue_tasks", lambda *_: None)
 
 
 def counts_skipped_steps_as_proof(patch):
     def proven(result, ledger, plan, now):
         if result.state is RunState.FORCED:
-            ledger.put_triggers(replace(ledger.triggers[plan], proven=result.began))
+            ledger.put_triggers(replace(ledger.trigger_records[plan], proven=result.began))
         return result
 
     _after(patch, runs, "complete_run", proven)
 
 
 def goes_on_during_an_update(patch):
-    patch.setattr(runner._Plan, "_hold", lambda *_: None)
+    patch.setattr(runner._TriggeredPlan, "_update_hold", lambda *_: None)
 
 
 def hands_over_during_a_cleanup(patch):
-    patch.setattr(runner, "growth_at_work", lambda ledger, pod_type: "")
+    patch.setattr(runner, "why_leaving_waits_for_cleanup", lambda ledger, pod_type: "")
 
 
 def cleans_up_by_hand_during_a_hand_over(patch):
     _after(
         patch,
-        runner._Plan,
+        runner._TriggeredPlan,
         "__init__",
-        lambda _, plan, *rest: setattr(plan, "_holds_operator", None),
+        lambda _, plan, *rest: setattr(plan, "_manual_run_obstacles", None),
     )
 
 
 def overlooks_the_instance_that_left(patch):
-    patch.setattr(runs, "discount", lambda *_: None)
+    patch.setattr(runs, "mark_run_not_full", lambda *_: None)
 
 
 def forgets_the_pause(patch):
-    _after(patch, runs, "adopted", lambda record, *_: replace(record, suspended=None))
+    _after(
+        patch, runs, "record_to_continue_with", lambda record, *_: replace(record, suspended=None)
+    )
 
 
 def restarts_the_server_for_a_file(patch):

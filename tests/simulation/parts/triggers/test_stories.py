@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core.records.unrecorded import Unrecorded
+from holdfast.core.records.unrecorded import UnrecordedSearch
 from tests.simulation.faults import parsed
 from tests.simulation.parts.triggers.stories import GROW, OTHER_SERVER, SHRINK
 from tests.simulation.run import briefly, report, run
@@ -75,7 +75,7 @@ def test_a_repair_that_ends_in_the_commit_of_a_growth_is_complete():
 
 def test_a_count_that_shrinks_and_grows_in_one_commit_is_followed_by_a_cleanup(monkeypatch):
     # A new leader puts both updates into one commit. It must be able to launch between them.
-    monkeypatch.setattr(Unrecorded, "settled", lambda self, now: True)
+    monkeypatch.setattr(UnrecordedSearch, "is_search_complete", lambda self, now: True)
     world = briefly(201942, "26.49:update:5566,34.66:update:9217", 30.0, "triggers")
     assert not world.judge.violations
     shrunk, grown = (line.split()[0] for line in world.trace if "db.count" in line)

@@ -15,7 +15,7 @@ from pydantic import TypeAdapter
 from holdfast.api.answers import as_json
 from holdfast.api.routes.drill_bodies import DrillRunBody
 from holdfast.api.routes.drills import DrillsBody
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.service.model import DrillSchedule, EndpointSpec
 from holdfast_cli.client import polling
 from holdfast_cli.errors import Unreachable

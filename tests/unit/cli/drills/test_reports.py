@@ -7,7 +7,7 @@ from xml.etree import ElementTree
 import pytest
 from axe_core_python.selenium import Axe
 
-from holdfast.core.records.drills import Happening, Moment, Writes
+from holdfast.core.records.drills import TimelineEntry, TimelineEntryKind, WriteRange
 from holdfast_cli.operate.drills import words
 from holdfast_cli.operate.drills.junit import as_junit
 from holdfast_cli.operate.drills.page import as_page
@@ -98,8 +98,10 @@ def test_the_page_of_a_soak_begins_with_a_summary_and_stays_small():
 
 def test_the_plot_of_a_long_run_stays_small():
     run = passed()
-    many = tuple(Writes(n, n, run.began + n, run.began + n) for n in range(5000))
-    leaders = tuple(Moment(run.began + n, Happening.LEADER, "x") for n in range(1000))
+    many = tuple(WriteRange(n, n, run.began + n, run.began + n) for n in range(5000))
+    leaders = tuple(
+        TimelineEntry(run.began + n, TimelineEntryKind.LEADER, "x") for n in range(1000)
+    )
     writers = (replace(run.writers[0], acknowledged=many),)
     assert len(plot(body(replace(run, writers=writers, timeline=leaders)))) < 12_000
 

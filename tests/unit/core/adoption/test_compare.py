@@ -7,7 +7,7 @@ import pytest
 
 from holdfast.core.adoption.compare import compare
 from holdfast.core.adoption.labels import Holding, calls_to_adopt
-from holdfast.core.placement.owner import Owner
+from holdfast.core.placement.owner import ReservationOwner
 from holdfast.core.records.adoption import OldScheduler
 from holdfast.core.records.reservations import Reservation
 from holdfast.service.policy.guardrails import Guardrails
@@ -94,7 +94,7 @@ def test_no_call_changes_the_role_even_if_the_comparison_was_skipped():
     held = Reservation("id", "agent-a", "host-a", "10.0.0.1", None, None, {}, 0.5, 0, 0, (), ())
     there = Holding(held, reserved("a"), reserved("a"), (), ())
     with pytest.raises(ValueError, match="would delete data"):
-        list(calls_to_adopt(there, Owner(service(role="other"), ""), "db-0"))
+        list(calls_to_adopt(there, ReservationOwner(service(role="other"), ""), "db-0"))
 
 
 def test_it_is_told_that_a_suspended_app_starts():

@@ -2,8 +2,8 @@
 
 from holdfast.agent.backup.rules.contents import Stored
 from holdfast.agent.backup.rules.manifest import COMMAND, Manifest, SavedVolume
-from holdfast.core import orders as od
-from holdfast.core.records.catalog import Backup, Found
+from holdfast.core import operator_commands as od
+from holdfast.core.records.catalog import Backup, BackupListing
 from holdfast.mesos.room import Room
 from holdfast.service.instance_names import type_and_index
 from tests.unit.core.made_up_offers import offer
@@ -46,7 +46,7 @@ def run_of(count, prefix="0000000", at=AT, **said):
 
 
 def listed(*backups, unread=()):
-    return Found(tuple(sorted(backups, key=lambda each: -each.at)), tuple(unread))
+    return BackupListing(tuple(sorted(backups, key=lambda each: -each.at)), tuple(unread))
 
 
 def room_of(world):
@@ -59,4 +59,4 @@ def restore_backup(world, *backups, **options):
     """The HTTP status of the restore of the first of the backups. It is forced, unless told."""
     backups = backups or (saved(),)
     given = {"found": listed(*backups), "room": room_of(world), "force": True, **options}
-    return world.order(od.Verb.POD_RESTORE, backups[0].id, **given)
+    return world.order(od.CommandVerb.POD_RESTORE, backups[0].id, **given)

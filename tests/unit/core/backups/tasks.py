@@ -2,7 +2,7 @@
 
 from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.launch.backup import work_of
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.mesos.messages import TaskState
 from holdfast.notify.alerts import Level
 from tests.unit.core.world import World
@@ -47,7 +47,7 @@ def deployed(svc_yml):
     """Return the service at midnight. The tasks of its backups run until the test ends them."""
     world = World(model(svc_yml), agents=3)
     world.now += DAY - world.now % DAY
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     world.settle(1).forget()
     return world
 
@@ -81,7 +81,7 @@ def result(world, index, number=None, plan=PLAN):
 
 
 def notes(world):
-    return " | ".join(world.core.view(world.now).notes)
+    return " | ".join(world.core.view(world.now).operator_notes)
 
 
 def failures(world):

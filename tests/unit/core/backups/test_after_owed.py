@@ -2,9 +2,9 @@
 
 import pytest
 
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.conditions.instances import of_instances
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import signs_in
@@ -17,7 +17,7 @@ MEMORY = "Memory limit exceeded: Requested: 416MB Maximum Used: 416MB"
 
 def backing_up(keys="before: lock, after: unlock"):
     world = deployed(service(keys, count=1))
-    world.order(od.Verb.PLAN_START, PLAN)
+    world.order(od.CommandVerb.PLAN_START, PLAN)
     started(world, 0)
     return world
 
@@ -44,7 +44,7 @@ def test_the_backup_and_a_server_that_does_not_start_say_so(order, message, stat
     world = backing_up()
     for name in order:
         end(world, name, message, state)
-    assert result(world, 0).words.count(OWED) == 1
+    assert result(world, 0).message.count(OWED) == 1
     assert OWED in notes(world)
     for _ in range(3):
         world.until(lambda: SERVER in world.running())
@@ -57,7 +57,7 @@ def test_a_backup_on_an_unreachable_agent_says_so():
     world = backing_up()
     world.lose(world.agent_of(SERVER).number)
     world.settle(8, after=50.0)
-    assert result(world, 0).words == f"its agent is unreachable. {OWED}"
+    assert result(world, 0).message == f"its agent is unreachable. {OWED}"
 
 
 @pytest.mark.parametrize(
@@ -65,8 +65,8 @@ def test_a_backup_on_an_unreachable_agent_says_so():
 )
 def test_nothing_is_said_if_after_has_run_or_there_is_none(keys, source):
     world = backing_up(keys)
-    end(world, task(0), f"exit code {Trouble.COMMAND_FAILED:d}: it broke", source=source)
+    end(world, task(0), f"exit code {FailureCode.COMMAND_FAILED:d}: it broke", source=source)
     world.end(SERVER)
-    assert result(world, 0).words == "it broke"
+    assert result(world, 0).message == "it broke"
     assert "db-0 is down" in conditions(world)
     assert "`after`" not in conditions(world)

@@ -2,10 +2,10 @@
 
 import pytest
 
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core import orders as od
-from holdfast.core.backups.checks import LIMIT_SECONDS, VALID_SECONDS, Verdict
+from holdfast.core import operator_commands as od
+from holdfast.core.backups.checks import LIMIT_SECONDS, VALID_SECONDS, BackupCheckStatus
 from holdfast.core.launch.backup import work_of
 from holdfast.core.records.pods import BackupSource
 from holdfast.mesos.messages import TaskState
@@ -36,11 +36,11 @@ def world():
 
 
 def ask(world):
-    return world.core._parts.backup_checks.answer("db-0", "nightly", world.now, SOURCE)
+    return world.core._parts.backup_checks.ask("db-0", "nightly", world.now, SOURCE)
 
 
 def asked(world):
-    assert ask(world).verdict is Verdict.PENDING
+    assert ask(world).status is BackupCheckStatus.PENDING
     world.until(lambda: TASK in world.running())
 
 
@@ -52,33 +52,33 @@ def test_a_yes_is_valid_for_a_short_time(world):
     assert 0 < work.timeout < LIMIT_SECONDS
     world.end(TASK, TaskState.FINISHED)
     world.settle(3)
-    assert ask(world).verdict is Verdict.YES
+    assert ask(world).status is BackupCheckStatus.YES
     assert (world.names_launched(), world.killed) == ([TASK], [])
     assert world.core.ledger.backups["backup-nightly"].made == {}
     world.step(after=LIMIT_SECONDS + VALID_SECONDS)
-    assert ask(world).verdict is Verdict.PENDING
+    assert ask(world).status is BackupCheckStatus.PENDING
 
 
 def test_a_no_has_the_code_and_is_no_failure_of_the_instance(world):
     asked(world)
-    end_with(world, TASK, Trouble.RESTORE_REFUSED, "no WAL")
+    end_with(world, TASK, FailureCode.RESTORE_REFUSED, "no WAL")
     world.settle(3)
-    assert ask(world) == (Verdict.NO, Trouble.RESTORE_REFUSED, "no WAL")
+    assert ask(world) == (BackupCheckStatus.NO, FailureCode.RESTORE_REFUSED, "no WAL")
     assert world.names_launched() == [TASK]
-    assert world.task("db-0", "backup-nightly").failed is None
+    assert world.task("db-0", "backup-nightly").last_failure is None
 
 
 def test_a_check_that_hangs_is_ended(world):
     asked(world)
     world.step(after=LIMIT_SECONDS)
-    assert ask(world).trouble is Trouble.TIMED_OUT
+    assert ask(world).failure_code is FailureCode.TIMED_OUT
     assert world.killed == [TASK]
 
 
 def test_a_new_scheduler_ends_the_check_and_asks_again(world):
     asked(world)
     world.start(model(SVC_YML))
-    assert ask(world).verdict is Verdict.PENDING
+    assert ask(world).status is BackupCheckStatus.PENDING
     world.settle(4)
     assert (world.killed, world.names_launched()) == ([TASK], [TASK, TASK])
 
@@ -89,11 +89,11 @@ def test_it_runs_also_while_the_server_crashes(world):
     world.settle(4)
     asked(world)
     world.end(TASK, TaskState.FINISHED)
-    assert ask(world).verdict is Verdict.YES
+    assert ask(world).status is BackupCheckStatus.YES
 
 
 def test_it_waits_for_a_backup_and_does_not_end_it(world):
-    world.order(od.Verb.PLAN_START, "backup-nightly")
+    world.order(od.CommandVerb.PLAN_START, "backup-nightly")
     world.until(lambda: TASK in world.running())
     ask(world)
     world.settle(3)
@@ -106,4 +106,8 @@ def test_it_waits_for_a_backup_and_does_not_end_it(world):
 
 def test_an_unreachable_agent_says_nothing_about_the_backup(world):
     world.lose(1)
-    assert ask(world) == (Verdict.NO, Trouble.UNDECIDED, "db-0 is on an unreachable agent")
+    assert ask(world) == (
+        BackupCheckStatus.NO,
+        FailureCode.UNDECIDED,
+        "db-0 is on an unreachable agent",
+    )

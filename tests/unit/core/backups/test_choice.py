@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 
 from holdfast.agent.backup.rules.contents import NEEDS_MANIFEST
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.agent.backup.rules.manifest import FILES, SavedVolume
-from holdfast.agent.backup.rules.trouble import Trouble
-from holdfast.core.backups.choice import first_sources, in_place
+from holdfast.core.backups.choice import choose_for_new_service, choose_for_restore
 from holdfast.core.errors import CannotRestore
-from holdfast.core.records.catalog import Found, Unread
+from holdfast.core.records.catalog import BackupListing, ListingGap
 from holdfast.core.records.half_restored import source_from_text, source_to_text
 from holdfast.core.records.pods import BackupSource
 from tests.unit.core.backups.saved import INSTALLATION, listed, run_of, saved
@@ -39,12 +39,14 @@ def day(ago, count=2, **said):
 
 
 def begin(given, svc_yml, *backups, time="", unread=()):
-    return first_sources(model(svc_yml), given, time, listed(*backups, unread=unread), NOW)
+    return choose_for_new_service(model(svc_yml), given, time, listed(*backups, unread=unread), NOW)
 
 
 def restore(id_, svc_yml, *backups, time="", force=False, unread=()):
     found = listed(*backups, unread=unread)
-    return in_place(model(svc_yml), found.with_id(id_), found, time, force, {INSTALLATION}, NOW)
+    return choose_for_restore(
+        model(svc_yml), found.find_by_id(id_), found, time, force, {INSTALLATION}, NOW
+    )
 
 
 def ids(given, *backups):
@@ -68,7 +70,9 @@ def test_one_that_missed_the_run_gets_its_last_good_backup_before_and_is_named()
     failed = day(2, stored={"verified": False})
     found = begin("10", SVC_YML, *day(0), day(1)[0], *failed, *day(5))
     assert [source.snapshot for source in found.sources.values()] == ["10", "51"]
-    assert "db-1 has no backup of that run, and gets the OLDER 51 of 2023-11-09" in found.notes[0]
+    assert (
+        "db-1 has no backup of that run, and gets the OLDER 51 of 2023-11-09" in found.warnings[0]
+    )
     with pytest.raises(CannotRestore, match=r"db-1 has no backup of the same run .* first is 01"):
         ids("10", *day(0), day(1)[0])
     with pytest.raises(CannotRestore, match="no earlier one that fits"):
@@ -111,7 +115,7 @@ def test_a_run_is_not_restored_into_another_number_of_instances(old, svc_yml, co
         with pytest.raises(CannotRestore, match=r"with the backup$"):
             restore("10", svc_yml, *backups, force=True)
     else:
-        assert words in restore("10", svc_yml, *backups, force=True).notes[0]
+        assert words in restore("10", svc_yml, *backups, force=True).warnings[0]
 
 
 @pytest.mark.parametrize("other", [3, 1])
@@ -120,9 +124,9 @@ def test_a_run_during_which_count_changed_is_not_taken_for_a_whole_one(other):
     mixed = day(0)[0], saved("01", "db-1", AT - 1, run=9, count=other)
     with pytest.raises(CannotRestore, match=r"while `count` changed .* add --force$"):
         restore("00", COPIES, *mixed)
-    assert "may be LEFT OUT" in restore("00", COPIES, *mixed, force=True).notes[0]
-    assert "may be LEFT OUT" in begin("00", COPIES, *mixed).notes[0]
-    assert restore("00", SVC_YML, *mixed).notes == (), "each has its own data"
+    assert "may be LEFT OUT" in restore("00", COPIES, *mixed, force=True).warnings[0]
+    assert "may be LEFT OUT" in begin("00", COPIES, *mixed).warnings[0]
+    assert restore("00", SVC_YML, *mixed).warnings == (), "each has its own data"
 
 
 def test_the_manifest_names_an_instance_whose_backups_are_not_listed():
@@ -149,7 +153,7 @@ def test_a_backup_in_another_format_is_unpacked_or_refused():
     for choose in (begin, restore):
         with pytest.raises(CannotRestore, match="was made with a `command`"):
             choose("00", SNAPSHOT, *day(0))
-    assert "has no manifest" in restore("00", SNAPSHOT, *day(0, old=True)).notes[0]
+    assert "has no manifest" in restore("00", SNAPSHOT, *day(0, old=True)).warnings[0]
 
 
 def test_the_volumes_of_the_backup_must_be_there_and_large_enough():
@@ -159,12 +163,12 @@ def test_the_volumes_of_the_backup_must_be_there_and_large_enough():
     grown = (SavedVolume("v", "data", 600),)
     with pytest.raises(CannotRestore, match=r"has 500 MB, .* had 600 MB and gets 100 MB"):
         begin("00", SVC_YML, *day(0, volumes=grown, length=500 * 2**20))
-    assert "may not fit" in begin("00", SVC_YML, *day(0, volumes=grown)).notes[0]
+    assert "may not fit" in begin("00", SVC_YML, *day(0, volumes=grown)).warnings[0]
 
 
 def test_a_new_service_may_try_files_that_were_beyond_the_size_of_their_volume():
     overfull = day(0, method=FILES, unpacks=True, length=150 << 20)
-    assert "may not fit: the backup has 150 MB" in begin("00", SNAPSHOT, *overfull).notes[0]
+    assert "may not fit: the backup has 150 MB" in begin("00", SNAPSHOT, *overfull).warnings[0]
 
 
 def test_a_section_that_was_renamed_or_moved_is_named():
@@ -193,26 +197,28 @@ def test_what_cannot_be_read_is_not_forced_also_if_it_is_of_another_instance(sto
 def test_an_incomplete_backup_is_not_forced():
     broken = saved(old=True, stored={"tags": (NEEDS_MANIFEST,)})
     with pytest.raises(CannotRestore, match="is incomplete"):
-        in_place(model(ONE), broken, Found(incomplete=(broken,)), "", True, (), NOW)
+        choose_for_restore(
+            model(ONE), broken, BackupListing(incomplete=(broken,)), "", True, (), NOW
+        )
 
 
 def test_a_failed_test_needs_force_where_something_stops():
     failed = day(0, stored={"verified": False})
     with pytest.raises(CannotRestore, match=r"FAILED its last test restore.* --force"):
         restore("00", SVC_YML, *failed)
-    assert "FAILED" in restore("00", SVC_YML, *failed, force=True).notes[0]
-    assert "FAILED" in begin("00", SVC_YML, *failed).notes[0]
+    assert "FAILED" in restore("00", SVC_YML, *failed, force=True).warnings[0]
+    assert "FAILED" in begin("00", SVC_YML, *failed).warnings[0]
 
 
 @pytest.mark.parametrize("old", [False, True])
 def test_another_installation_is_named(old):
     foreign = restore("00", SVC_YML, *day(0, installation="before", old=old))
-    assert "ANOTHER installation of copy, with the framework id before" in foreign.notes[0]
-    assert "ANOTHER" not in " ".join(restore("00", SVC_YML, *day(0, old=old)).notes)
+    assert "ANOTHER installation of copy, with the framework id before" in foreign.warnings[0]
+    assert "ANOTHER" not in " ".join(restore("00", SVC_YML, *day(0, old=old)).warnings)
 
 
 def test_no_older_backup_stands_in_for_one_that_cannot_be_listed():
-    unread = [Unread("archive", Trouble.UNREACHABLE, "no answer", "db-1")]
+    unread = [ListingGap("archive", FailureCode.UNREACHABLE, "no answer", "db-1")]
     with pytest.raises(CannotRestore, match=r"db-1 cannot be listed.* no answer"):
         restore("00", COPIES, day(0)[0], *day(1), unread=unread)
     assert restore("00", SVC_YML, day(0, old=True)[0], unread=unread).backups.keys() == {"db-0"}
@@ -246,8 +252,8 @@ def test_a_time_that_cannot_be_reached_is_refused(reader, time, why):
 
 def test_a_new_service_is_told_that_its_backup_is_not_checked():
     checked = SVC_YML.replace("new-identity: rename", "new-identity: rename, restore-check: fits")
-    assert "`restore-check` is NOT run" in begin("db/00", checked, *day(0)).notes[0]
-    assert "restore-check" not in str(begin("db/00", SVC_YML, *day(0)).notes)
+    assert "`restore-check` is NOT run" in begin("db/00", checked, *day(0)).warnings[0]
+    assert "restore-check" not in str(begin("db/00", SVC_YML, *day(0)).warnings)
 
 
 def test_a_service_that_was_lost_begins_with_its_own_backup():
@@ -267,12 +273,16 @@ def test_a_service_that_was_lost_begins_with_its_own_backup():
 )
 def test_it_never_begins_empty_or_as_the_original(given, svc_yml, why):
     with pytest.raises(CannotRestore, match=why):
-        begin(given, svc_yml, *day(0), unread=[Unread("second", Trouble.OTHER, "no answer")])
+        begin(
+            given, svc_yml, *day(0), unread=[ListingGap("second", FailureCode.OTHER, "no answer")]
+        )
 
 
 def test_a_repository_that_cannot_be_read_is_not_called_empty():
     with pytest.raises(CannotRestore) as refusal:
-        begin("db/77", SVC_YML, unread=[Unread("archive", Trouble.UNREACHABLE, "no answer")])
+        begin(
+            "db/77", SVC_YML, unread=[ListingGap("archive", FailureCode.UNREACHABLE, "no answer")]
+        )
     assert str(refusal.value) == (
         "it is not known whether backup 77 of db exists. Repository archive cannot be read: no"
         " answer"
@@ -286,7 +296,7 @@ def test_a_repository_that_cannot_be_read_is_not_called_empty():
 def test_the_answer_names_the_volumes_that_the_backup_does_not_have():
     backup = saved(method=FILES, unpacks=True, volumes=())
     mounted = "host-volumes: {log: {host-path: /log, container-path: wal, mode: RW}}\n    volume:"
-    assert restore(backup.id, ONE.replace("volume:", mounted, 1), backup).notes == (
+    assert restore(backup.id, ONE.replace("volume:", mounted, 1), backup).warnings == (
         "Backup 1a2b3c4d was made without the volume data. It starts EMPTY",
         "Backup 1a2b3c4d does not have the host volume wal, which is NOT restored",
     )
@@ -295,14 +305,14 @@ def test_the_answer_names_the_volumes_that_the_backup_does_not_have():
 def test_the_answer_says_why_a_backup_may_lack_writes():
     backup = saved(notes={"MAY_LACK_WRITES": "no leader answered"})
     told = "Backup 1a2b3c4d of db-0 may LACK writes: no leader answered"
-    assert restore(backup.id, ONE, backup).notes == (told,)
+    assert restore(backup.id, ONE, backup).warnings == (told,)
 
 
 def test_the_answer_names_a_line_that_failed_when_the_backup_was_made():
     backup = saved(failed_lines=("line 2 of `command`",))
     told = "Backup 1a2b3c4d of db-0 may LACK data: line 2 of `command` failed when it was made"
-    assert restore(backup.id, ONE, backup).notes == (told,)
-    assert told in begin(backup.id, ONE, backup).notes
+    assert restore(backup.id, ONE, backup).warnings == (told,)
+    assert told in begin(backup.id, ONE, backup).warnings
 
 
 def test_the_latest_time_is_for_a_restore_in_place_a_copy_and_a_lost_service():
@@ -311,5 +321,5 @@ def test_the_latest_time_is_for_a_restore_in_place_a_copy_and_a_lost_service():
     for sources in (same.sources(), *(each.sources for each in new)):
         mark = source_to_text(sources["db-0"], "db", "db-0")
         assert source_from_text(mark, "db", "db-0").time == "latest"
-    assert not any(each.notes for each in new)
-    assert "LEFT OUT" in begin("00", SVC_YML, *day(0)).notes[-1]
+    assert not any(each.warnings for each in new)
+    assert "LEFT OUT" in begin("00", SVC_YML, *day(0)).warnings[-1]

@@ -5,15 +5,19 @@ from dataclasses import replace
 import pytest
 
 from holdfast.agent.backup.rules.contents import NEEDS_MANIFEST
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.backup.listing import RECENT_SECONDS
 from holdfast.backup.restic import REMOVE_SECONDS
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.backups.deletion import DELETING_SECONDS
-from holdfast.core.backups.repositories import emptied, gone, with_vanished
-from holdfast.core.records.catalog import Found, Place, Unread
-from holdfast.core.records.journal import Entry
+from holdfast.core.backups.repositories import (
+    emptied_folders,
+    missing_last_backups,
+    with_vanished_folders,
+)
+from holdfast.core.records.catalog import BackupFolder, BackupListing, ListingGap
+from holdfast.core.records.journal import JournalEntry
 from holdfast.core.records.pods import BackupSource, Predecessor
 from tests.unit.core.backups import tasks
 from tests.unit.core.backups.saved import listed, restore_backup, saved
@@ -46,7 +50,7 @@ def made(id_, at, instance="db-0", volume=None, shared=False, **stored):
 
 
 def delete(world, found, last=""):
-    return world.order(od.Verb.BACKUP_DELETE, ID, instance="db-0", last=last, found=found)
+    return world.order(od.CommandVerb.BACKUP_DELETE, ID, instance="db-0", last=last, found=found)
 
 
 @pytest.mark.parametrize(
@@ -69,7 +73,7 @@ def delete(world, found, last=""):
 def test_the_last_good_backup_of_some_data_goes_only_if_its_instance_is_named(
     world, backups, is_last
 ):
-    found = Found(tuple(backups))
+    found = BackupListing(tuple(backups))
     for wrong in ("", "db-1"):
         assert delete(world, found, wrong) == (409 if is_last else 200)
         assert (f"{ID} --confirm db-0" in world.answer) == is_last
@@ -77,27 +81,27 @@ def test_the_last_good_backup_of_some_data_goes_only_if_its_instance_is_named(
 
 
 def test_what_cannot_be_read_counts_as_no_other_backup_and_as_no_proof_of_none(world):
-    unread = (Unread("archive", Trouble.UNREACHABLE, "no answer", "db-1"),)
-    assert delete(world, Found((made(ID, 2, shared=True),), unread)) == 409
+    unread = (ListingGap("archive", FailureCode.UNREACHABLE, "no answer", "db-1"),)
+    assert delete(world, BackupListing((made(ID, 2, shared=True),), unread)) == 409
     assert "as far as archive can be read" in world.answer
-    assert delete(world, Found((), unread)) == 404
+    assert delete(world, BackupListing((), unread)) == 404
     assert "not all backups could be listed. Repository archive: db-1: no answer" in world.answer
 
 
 def test_a_backup_that_is_being_restored_stays(world):
     restored = Predecessor("", "", BackupSource("nightly", ID, instance="db-0"))
-    world.core.ledger.put_pod(replace(world.pod("db-1"), replaced=restored))
+    world.core.ledger.put_pod(replace(world.pod("db-1"), predecessor=restored))
 
-    assert delete(world, Found((made(ID, 1), made("b", 2))), "db-0") == 409
+    assert delete(world, BackupListing((made(ID, 1), made("b", 2))), "db-0") == 409
     assert "db-1 is being restored" in world.answer
 
 
 def test_an_incomplete_backup_goes_unless_it_may_be_in_the_making(world):
-    found = Found(incomplete=(backup_of(ID, tags=(NEEDS_MANIFEST,)),))
+    found = BackupListing(incomplete=(backup_of(ID, tags=(NEEDS_MANIFEST,)),))
     assert delete(world, found) == 200
 
     world.behaviour = {"nightly": RUNS}
-    world.order(od.Verb.PLAN_START, "backup-nightly")
+    world.order(od.CommandVerb.PLAN_START, "backup-nightly")
     world.until(lambda: "db-0-backup-nightly" in world.running())
 
     assert delete(world, found) == 409
@@ -107,60 +111,67 @@ def test_troubles_of_repositories_are_shown_until_they_end(world):
     troubles = {"archive": "wrong password", "safe": "it is full"}
     world.step(ev.RepositoriesChecked("db", troubles))
     view = world.core.view(world.now)
-    assert list(view.backup_faults.values()) == [view.notes[0]]
-    assert view.notes == (
+    assert list(view.unreliable_backups.values()) == [view.operator_notes[0]]
+    assert view.operator_notes == (
         "backup-nightly of db is at risk: repository archive: wrong password",
         "repository safe: it is full",
     )
     assert "repository archive: wrong password" in world.warnings
 
-    world.step(ev.RepositoriesChecked("db", {}, doubts={"archive": "mind"}))
-    assert world.core.view(world.now).notes == ("the env-file of repository archive: mind",)
+    world.step(ev.RepositoriesChecked("db", {}, env_file_warnings={"archive": "mind"}))
+    assert world.core.view(world.now).operator_notes == (
+        "the env-file of repository archive: mind",
+    )
     world.step(ev.RepositoriesChecked("db", {}))
-    assert not world.core.view(world.now).notes
+    assert not world.core.view(world.now).operator_notes
 
 
 def test_backups_that_the_records_know_and_no_repository_has_are_missed():
-    places = [Place("archive", f"shop/db-{n}/nightly") for n in range(4)]
-    found = Found(
+    places = [BackupFolder("archive", f"shop/db-{n}/nightly") for n in range(4)]
+    found = BackupListing(
         backups=(backup_of(ID, repository="former"),),
-        unread=(Unread("archive", Trouble.WRONG_PASSWORD, "wrong password", "db-1"),),
+        gaps=(ListingGap("archive", FailureCode.WRONG_PASSWORD, "wrong password", "db-1"),),
         folders=frozenset({replace(places[0], repository="former"), places[2]}),
     )
 
-    (vanished,) = with_vanished(found, set(places)).unread[1:]
+    (vanished,) = with_vanished_folders(found, set(places)).gaps[1:]
 
-    assert (vanished.instance, vanished.trouble) == ("db-3", Trouble.NO_SUCH_BACKUP)
-    assert emptied(found, set(places)) == [places[2]]
+    assert (vanished.instance, vanished.failure_kind) == ("db-3", FailureCode.NO_SUCH_BACKUP)
+    assert emptied_folders(found, set(places)) == [places[2]]
 
 
 def test_a_last_backup_that_is_gone_is_named_unless_an_operator_deleted_it():
     world = tasks.deployed(tasks.service(count=1))
     for id_ in ("11111111", ID):
-        world.order(od.Verb.PLAN_START, tasks.PLAN)
+        world.order(od.CommandVerb.PLAN_START, tasks.PLAN)
         tasks.succeed(world, 0, id_)
         world.settle(2)
     older, last = saved("11111111", run=1), saved(ID, run=2, at=2e9)
 
     def missed(*backups):
         view = world.core.view(world.now)
-        found = Found(backups, folders=frozenset({older.place}))
-        return [each.why.partition(".")[0] for each in gone(found, view.service, view.results)]
+        found = BackupListing(backups, folders=frozenset({older.place}))
+        return [
+            each.why.partition(".")[0]
+            for each in missing_last_backups(found, view.service, view.results)
+        ]
 
     assert missed(last, older) == []
     assert missed(older) == missed() == [f"its last backup {ID} is GONE"]
     (moved,) = missed(replace(last, repository="former"))
     assert "a restore of it needs `to: former`" in moved
-    assert delete(world, Found((last, older)), last="db-0") == 200
+    assert delete(world, BackupListing((last, older)), last="db-0") == 200
     assert missed(older) == []
 
 
 def test_of_two_copies_of_a_backup_the_preferred_one_is_meant():
     first = saved(ID)
-    found = Found((first, replace(first, repository="second")))
+    found = BackupListing((first, replace(first, repository="second")))
     for name in ("archive", "second"):
         assert (
-            found.preferring(lambda each, name=name: each.repository == name).with_id(ID).repository
+            found.preferring(lambda each, name=name: each.repository == name)
+            .find_by_id(ID)
+            .repository
             == name
         )
 
@@ -175,7 +186,7 @@ def test_a_backup_that_is_being_deleted_is_neither_restored_nor_tested(force, by
     world.settle(5)
     assert restore_backup(world, saved(ID), force=force) == 409
     assert f"backup {ID} is being deleted" in world.answer
-    assert world.order(od.Verb.BACKUP_VERIFY, "db-0", backup="nightly", snapshot=ID) == 409
+    assert world.order(od.CommandVerb.BACKUP_VERIFY, "db-0", backup="nightly", snapshot=ID) == 409
     assert f"backup {ID} is being deleted" in world.answer
     assert world.settle(2).killed == []
 
@@ -184,7 +195,7 @@ def test_a_deletion_counts_while_it_can_last_also_if_a_second_one_fails():
     world = tasks.deployed(tasks.service(count=1))
     for _ in range(2):
         assert delete(world, listed(saved(ID)), last="db-0") == 200
-    world.order(od.Verb.BACKUP_DELETE, ID, failure="locked")
+    world.order(od.CommandVerb.BACKUP_DELETE, ID, failure="locked")
     world.now += REMOVE_SECONDS + RECENT_SECONDS
     assert restore_backup(world.settle(2), saved(ID)) == 409
     assert "If that still has it in 3 min" in world.answer
@@ -193,7 +204,7 @@ def test_a_deletion_counts_while_it_can_last_also_if_a_second_one_fails():
 def test_a_deletion_that_release_0_5_0_has_journalled_counts():
     world = tasks.deployed(tasks.service(count=1))
     what, text = f"backup delete {ID} with instance", f"Backup {ID} of db-0 is being deleted"
-    world.core.ledger.journal.entries.append(Entry(99, world.now, "", what, 200, text))
+    world.core.ledger.journal.entries.append(JournalEntry(99, world.now, "", what, 200, text))
     assert restore_backup(world, saved(ID)) == 409
 
 
@@ -204,7 +215,7 @@ def test_a_backup_that_is_there_after_a_deletion_can_be_restored(why, by_former_
     last, status = ("", 409) if why == "refused" else ("db-0", 200)
     assert delete(world, listed(saved(ID)), last) == status
     if why == "it failed":
-        world.order(od.Verb.BACKUP_DELETE, ID, failure="locked")
+        world.order(od.CommandVerb.BACKUP_DELETE, ID, failure="locked")
     if why == "it is long ago":
         world.now += DELETING_SECONDS
     if by_former_leader:

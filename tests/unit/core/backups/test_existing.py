@@ -2,38 +2,40 @@
 
 import pytest
 
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.backups.existing import seen_in
-from holdfast.core.backups.faults import last_made
+from holdfast.core import operator_commands as od
+from holdfast.core.backups.existing import search_recorded_backups
+from holdfast.core.backups.unreliable import last_backup_time
 from holdfast.core.launch.backup_facts import backup_facts
 from holdfast.core.records.backups import BackupRecord, backup_from_json, backup_to_json
-from holdfast.core.records.catalog import Backup, Unread
+from holdfast.core.records.catalog import Backup, ListingGap
 from tests.unit.core.backups.saved import listed, saved
 from tests.unit.core.backups.tasks import DAY, PLAN, deployed, service, started, succeed
 
 
 def back_up(world, run):
     """Return the backup, made by an agent whose clock is behind."""
-    world.order(od.Verb.PLAN_START, PLAN)
+    world.order(od.CommandVerb.PLAN_START, PLAN)
     succeed(world, 0, f"{run:08}")
     world.settle(2)
     return saved(f"{run:08}", run=run, at=record(world).made["db-0"] - 0.5)
 
 
 def record(world):
-    return world.core.view(world.now).backups[PLAN]
+    return world.core.view(world.now).backup_records[PLAN]
 
 
 def listing(world, *backups, unread=()):
     view = world.core.view(world.now)
-    seen = seen_in(listed(*backups, unread=unread), view.service, view.backups, view.results)
-    return ev.RepositoriesChecked("db", {}, seen=dict(seen))
+    seen = search_recorded_backups(
+        listed(*backups, unread=unread), view.service, view.backup_records, view.results
+    )
+    return ev.RepositoriesChecked("db", {}, newest_backups=dict(seen))
 
 
 def faults(world):
-    return " ".join(world.core.view(world.now).backup_faults.values())
+    return " ".join(world.core.view(world.now).unreliable_backups.values())
 
 
 def test_lateness_goes_by_the_newest_backup_that_is_left():
@@ -43,14 +45,14 @@ def test_lateness_goes_by_the_newest_backup_that_is_left():
     newer = back_up(world, 2)
     made = dict(record(world).made)
     world.step(listing(world, newer, older))
-    assert (record(world).existing, faults(world)) == (made, "")
+    assert (record(world).last_existing_by_instance, faults(world)) == (made, "")
 
     world.step(listing(world, older))
-    assert record(world).existing == {"db-0": older.at}
+    assert record(world).last_existing_by_instance == {"db-0": older.at}
     assert "is late: the last good one began 2 d" in faults(world)
 
     world.step(listing(world, newer, older))  # the files are back
-    assert (record(world).existing, faults(world)) == (made, "")
+    assert (record(world).last_existing_by_instance, faults(world)) == (made, "")
 
 
 @pytest.mark.parametrize("keys", ["", "late-after: 26h", "member: leads"])
@@ -60,12 +62,12 @@ def test_with_none_left_that_is_said_at_once_and_until_the_next_backup(keys, is_
     only = back_up(world, 1)
     damaged = [saved(only.id, at=only.at, stored={"damaged": True})] if is_damaged else []
     world.step(listing(world, *damaged))
-    assert record(world).existing == {}
+    assert record(world).last_existing_by_instance == {}
     assert "has NO backup left" in faults(world)
     assert backup_from_json(backup_to_json(record(world))) == record(world)
 
     back_up(world, 2)
-    assert (record(world).existing, faults(world)) == (record(world).made, "")
+    assert (record(world).last_existing_by_instance, faults(world)) == (record(world).made, "")
 
 
 def test_a_listing_from_before_the_last_backup_proves_nothing():
@@ -74,32 +76,39 @@ def test_a_listing_from_before_the_last_backup_proves_nothing():
     outdated = listing(world)
     back_up(world, 2)
     world.step(outdated)
-    assert (record(world).existing, faults(world)) == (record(world).made, "")
+    assert (record(world).last_existing_by_instance, faults(world)) == (record(world).made, "")
 
 
 @pytest.mark.parametrize("whose", ["", "db-0"])
 def test_only_a_folder_that_was_read_proves_a_loss(whose):
     world = deployed(service(count=1))
     back_up(world, 1)
-    assert listing(world, unread=[Unread("archive", Trouble.UNREACHABLE, "", whose)]).seen == {}
-    assert listing(world, unread=[Unread("archive", Trouble.NO_SUCH_BACKUP, "", whose)]).seen
+    assert (
+        listing(
+            world, unread=[ListingGap("archive", FailureCode.UNREACHABLE, "", whose)]
+        ).newest_backups
+        == {}
+    )
+    assert listing(
+        world, unread=[ListingGap("archive", FailureCode.NO_SUCH_BACKUP, "", whose)]
+    ).newest_backups
 
 
 def test_what_the_keep_of_another_member_removes_is_no_loss():
     world = deployed(service("member: leads, keep: {last: 1}"))
-    world.order(od.Verb.PLAN_START, PLAN)
+    world.order(od.CommandVerb.PLAN_START, PLAN)
     succeed(world, 0)
     world.settle(2)
-    world.order(od.Verb.PLAN_STOP, PLAN)
+    world.order(od.CommandVerb.PLAN_STOP, PLAN)
     world.settle(2)
-    world.order(od.Verb.PLAN_START, PLAN, phase="db", step=f"db-1:[{PLAN}]")
+    world.order(od.CommandVerb.PLAN_START, PLAN, phase="db", step=f"db-1:[{PLAN}]")
     run = started(world, 1).run
     world.step(listing(world, saved(instance="db-1", run=run, at=world.now)))
-    assert record(world).existing.keys() == {"db-0"}
+    assert record(world).last_existing_by_instance.keys() == {"db-0"}
 
     backup = world.core.ledger.service.backups[PLAN][1]
     later = BackupRecord(PLAN, 1.0, {"db-0": 2.0, "db-1": 3.0}, left={"db-1": 0.0})
-    assert last_made(backup, later, "") == 2.0
+    assert last_backup_time(backup, later, "") == 2.0
 
 
 def test_a_task_does_not_miss_a_backup_that_a_former_repository_has():

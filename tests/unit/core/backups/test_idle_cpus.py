@@ -2,8 +2,8 @@
 
 import pytest
 
-from holdfast.core import orders as od
-from holdfast.core.launch.idle_cpus import LABEL, as_run_by
+from holdfast.core import operator_commands as od
+from holdfast.core.launch.idle_cpus import LABEL, with_cpus_left_by
 from holdfast.mesos.operations import as_labels
 from tests.unit.core.backups.saved import restore_backup, saved
 from tests.unit.core.backups.tasks import PLAN, deployed, service, started, succeed, task
@@ -71,13 +71,13 @@ def test_records_that_are_rebuilt_during_a_restore_have_the_same_cpus():
 
 def test_a_server_with_an_image_keeps_its_own_quota_there():
     spec = model(INLINE.replace("    tasks:", "    image: db:1\n    tasks:")).pod("db")
-    server = as_run_by({"labels": as_labels({LABEL: "true"})}, spec).task("server")
+    server = with_cpus_left_by({"labels": as_labels({LABEL: "true"})}, spec).task("server")
     assert (server.cpus, server.limits.cpus) == (0.001, 2)
 
 
 def test_a_backup_beside_the_server_has_its_own_cpus():
     world = deployed(service("cpus: 1.5", count=1))
-    world.order(od.Verb.PLAN_START, PLAN)
+    world.order(od.CommandVerb.PLAN_START, PLAN)
     started(world, 0)
     assert cpus(world._find(task(0))[1].info) == 1.5
     assert quota(world, SERVER) == world.pod("db-0").reservation.cpus == 1.7

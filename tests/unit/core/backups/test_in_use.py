@@ -2,13 +2,13 @@
 
 import pytest
 
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core import orders as od
-from holdfast.core.backups.restore_order import REPEAT_SECONDS
-from holdfast.core.errors import Outcome
+from holdfast.core import operator_commands as od
+from holdfast.core.backups.restore_checks import REPEAT_SECONDS
+from holdfast.core.errors import CommandOutcome
+from holdfast.core.records.backup_runs import ResultCode
 from holdfast.core.records.pods import BackupSource
-from holdfast.core.records.runs import ResultCode
 from holdfast.service.hosted import Hosted
 from tests.unit.core.backups.saved import listed, restore_backup, run_of, saved
 from tests.unit.core.backups.tasks import (
@@ -32,7 +32,7 @@ FOR_ALL = saved(count=2, for_all=True)
 
 
 def back_up(world, index=0):
-    world.order(od.Verb.PLAN_START, PLAN)
+    world.order(od.CommandVerb.PLAN_START, PLAN)
     return started(world, index)
 
 
@@ -52,7 +52,7 @@ def test_a_restore_ends_the_backup_that_could_remove_its_source(keys):
     world.settle(2)
     assert world.killed == [task(0)]
     assert succeed(world, 0).mode is Mode.CHECK_RESTORE
-    assert answer(world)[0] is Outcome.DONE
+    assert answer(world)[0] is CommandOutcome.DONE
     assert result(world, 0).code is ResultCode.CANCELLED
 
 
@@ -64,8 +64,8 @@ def test_a_server_that_was_stopped_for_the_backup_returns_and_the_restore_is_che
     give(world, saved(method="files", unpacks=True))
     world.until(lambda: "db-0-server" in world.running(), 10)
     assert started(world, 0).mode is Mode.CHECK_RESTORE
-    fail(world, 0, Trouble.DAMAGED)
-    assert answer(world)[0] is Outcome.CONFLICT
+    fail(world, 0, FailureCode.DAMAGED)
+    assert answer(world)[0] is CommandOutcome.CONFLICT
     assert "db-0-server" in world.running()
 
 
@@ -80,14 +80,14 @@ def test_a_forced_restore_ends_the_backup_before_the_shutdown_delay():
 def test_nothing_is_removed_while_a_restore_fails_and_all_is_as_usual_after_it():
     world = deployed(service(MEMBER))
     restore_backup(world, FOR_ALL)
-    fail(world, 0, Trouble.COMMAND_FAILED)
+    fail(world, 0, FailureCode.COMMAND_FAILED)
     assert removal(back_up(world, 1)) == NOTHING
     world.settle(12)
     assert task(1) not in world.killed
     assert "removes no old backups until the restore of db-0 ends" in notes(world)
     succeed(world, 1)
     assert succeed(world, 0).mode is Mode.RESTORE
-    world.until(lambda: world.pod("db-0").replaced is None)
+    world.until(lambda: world.pod("db-0").predecessor is None)
     world.settle(12)
     assert "removes no old backups" not in notes(world)
     assert removal(back_up(world)) == AS_USUAL
@@ -108,18 +108,18 @@ def test_the_backup_of_an_instance_with_other_data_goes_on():
     back_up(world)
     give(world, run_of(2)[1])
     assert succeed(world, 1).mode is Mode.CHECK_RESTORE
-    assert answer(world)[0] is Outcome.DONE
+    assert answer(world)[0] is CommandOutcome.DONE
     assert task(0) not in world.killed
 
 
 def test_backups_stay_between_two_requests_but_not_for_ever():
     world = deployed(service(MEMBER))
     give(world, FOR_ALL, seconds=2)
-    assert answer(world)[0] is Outcome.CONFLICT
+    assert answer(world)[0] is CommandOutcome.CONFLICT
     assert succeed(world, 0).mode is Mode.CHECK_RESTORE
     assert removal(back_up(world, 1)) == NOTHING
     found = listed(FOR_ALL)
-    assert world.order(od.Verb.BACKUP_DELETE, FOR_ALL.id, last="db-0", found=found) == 409
+    assert world.order(od.CommandVerb.BACKUP_DELETE, FOR_ALL.id, last="db-0", found=found) == 409
     succeed(world, 1)
     world.settle(2, after=REPEAT_SECONDS)
     assert removal(back_up(world)) == AS_USUAL
@@ -128,14 +128,14 @@ def test_backups_stay_between_two_requests_but_not_for_ever():
 def test_a_refused_restore_holds_nothing():
     world = deployed(service(KEEP, count=1))
     give(world)
-    fail(world, 0, Trouble.DAMAGED)
-    assert answer(world)[0] is Outcome.CONFLICT
+    fail(world, 0, FailureCode.DAMAGED)
+    assert answer(world)[0] is CommandOutcome.CONFLICT
     assert removal(back_up(world)) == AS_USUAL
 
 
 def test_nothing_is_removed_during_a_test_restore():
     world = deployed(service(f"{MEMBER}, verify: {{every: 30d}}"))
-    world.order(od.Verb.BACKUP_VERIFY, "db-0", backup="nightly", snapshot="1a2b3c4d")
+    world.order(od.CommandVerb.BACKUP_VERIFY, "db-0", backup="nightly", snapshot="1a2b3c4d")
     assert started(world, 0).mode is Mode.VERIFY
     assert removal(back_up(world, 1)) == NOTHING
 
@@ -143,7 +143,7 @@ def test_nothing_is_removed_during_a_test_restore():
 def test_a_test_restore_waits_for_a_backup_that_applies_keep():
     world = deployed(service(f"{MEMBER}, verify: {{every: 30d}}"))
     back_up(world)
-    world.order(od.Verb.BACKUP_VERIFY, "db-1", backup="nightly", snapshot="1a2b3c4d")
+    world.order(od.CommandVerb.BACKUP_VERIFY, "db-1", backup="nightly", snapshot="1a2b3c4d")
     world.settle(15)
     assert result(world, 1, plan=VERIFY).code is ResultCode.WAITING
     succeed(world, 0)
@@ -167,7 +167,7 @@ def test_nothing_is_removed_while_another_service_begins_with_a_backup():
 
     add("db")
     world.settle(8)
-    assert world.command(od.Verb.PLAN_START, PLAN, "db") == 200
+    assert world.command(od.CommandVerb.PLAN_START, PLAN, "db") == 200
     world.until(backups, 10)
     (first,) = backups()
     add("copy", sources={"db-0": BackupSource("nightly", "1a2b3c4d", service="/db")})

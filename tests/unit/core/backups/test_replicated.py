@@ -4,16 +4,16 @@ from dataclasses import replace
 
 import pytest
 
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.agent.backup.rules.manifest import FILES, SavedVolume
-from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core import orders as od
-from holdfast.core.backups.choice import first_sources
-from holdfast.core.backups.way_back import failing_restore
+from holdfast.core import operator_commands as od
+from holdfast.core.backups.choice import choose_for_new_service
+from holdfast.core.backups.failing_restores import failing_restore
 from holdfast.core.errors import CannotRestore
-from holdfast.core.records.plan import Status
+from holdfast.core.records.backup_runs import ResultCode
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.pods import BackupSource
-from holdfast.core.records.runs import ResultCode
 from holdfast.mesos.messages import TaskState
 from holdfast.service.backup_fit import MB
 from holdfast_executor.contract.restore_mark import ENV_RESTORES
@@ -50,18 +50,18 @@ def svc_yml(method=COMMAND, count=1, keys=""):
 
 def deployed(*arguments, **options):
     world = Stored(model(svc_yml(*arguments, **options)), 4)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     world.settle(1).forget()
     return world
 
 
 def volume(world, index=0):
-    (id_,) = world.core.ledger.pods[f"db-{index}"].replicated
+    (id_,) = world.core.ledger.pods[f"db-{index}"].replicated_volume_ids
     return id_
 
 
 def back_up(world, plan=PLAN):
-    assert world.order(od.Verb.PLAN_START, plan) == 200, world.answer
+    assert world.order(od.CommandVerb.PLAN_START, plan) == 200, world.answer
 
 
 def serves(world, count=1):
@@ -143,10 +143,10 @@ def test_a_replacement_that_is_not_restored_is_told():
     succeed(world, 0)
     former = volume(world)
     world.settle(2)
-    assert world.order(od.Verb.POD_REPLACE, "db-0", empty=("db-0",), force=True) == 200
+    assert world.order(od.CommandVerb.POD_REPLACE, "db-0", empty=("db-0",), force=True) == 200
     serves(world)
-    world.until(lambda: world.core.view(world.now).findings)
-    (found,) = world.core.view(world.now).findings
+    world.until(lambda: world.core.view(world.now).backup_findings)
+    (found,) = world.core.view(world.now).backup_findings
     assert found.text.endswith(f"destroy or forget volume {former}")
 
 
@@ -161,7 +161,7 @@ def test_a_backup_of_a_local_volume_goes_onto_a_new_one_and_the_former_one_retur
     assert [each.id for each in started(world, 0).volumes] == [volume(world)] != [former]
     restored(world)
     serves(world)
-    assert world.order(od.Verb.VOLUMES_RESTORE, former) == 200
+    assert world.order(od.CommandVerb.VOLUMES_RESTORE, former) == 200
     world.settle(10)
     assert (volume(world), world.running()) == (former, {"db-0-server"})
 
@@ -193,11 +193,11 @@ def test_the_way_back_is_the_volume_from_before_all_unfinished_restores():
     world.settle(3)
     restore_backup(world, saved("3c3c3c3c"))
     assert f"`holdfast volumes restore {former}`" in world.answer
-    fail(world, 0, Trouble.DAMAGED)
+    fail(world, 0, FailureCode.DAMAGED)
     found = failing_restore(world.core.view(world.now), "db-0")
     assert found.commands[0] == f"holdfast volumes restore {former}"
-    assert world.order(od.Verb.VOLUMES_RESTORE, half) == 409
-    assert world.order(od.Verb.VOLUMES_RESTORE, former) == 200
+    assert world.order(od.CommandVerb.VOLUMES_RESTORE, half) == 409
+    assert world.order(od.CommandVerb.VOLUMES_RESTORE, former) == 200
     assert "is half restored" in world.answer
 
 
@@ -222,7 +222,7 @@ def test_what_does_not_fit_is_refused_before_anything_stops():
     assert restore_backup(world, files(600), force=False) == 409
     assert "the backup has 600 MB, and the new volumes have 512 MB" in world.answer
     assert "holdfast volumes grow db-0" in world.answer
-    assert world.order(od.Verb.VOLUMES_GROW, "db-0", size=200_000) == 200
+    assert world.order(od.CommandVerb.VOLUMES_GROW, "db-0", size=200_000) == 200
     assert restore_backup(world, files(100_000), force=False) == 409
     assert "storage fast has 90000 MB free" in world.answer
     world.cluster.troubles[storage.Trouble.UNFIT] = 1e9
@@ -246,7 +246,7 @@ def test_instances_with_copies_of_each_other_return_only_together(for_all):
     assert not set(newer) & set(former)
 
     world.agent_of("db-2-server").reachable = False
-    assert world.order(od.Verb.VOLUMES_RESTORE, former[1]) == 200
+    assert world.order(od.CommandVerb.VOLUMES_RESTORE, former[1]) == 200
     assert [volume(world, index) for index in range(3)] == former
     world.forget()
     assert world.settle(10).names_launched() == [], "the newer db-2 may run"
@@ -255,9 +255,9 @@ def test_instances_with_copies_of_each_other_return_only_together(for_all):
     serves(world, 3)
 
     for id_ in newer[:2]:
-        assert world.order(od.Verb.VOLUMES_DESTROY, id_) == 200
+        assert world.order(od.CommandVerb.VOLUMES_DESTROY, id_) == 200
     world.settle(30)
-    assert world.order(od.Verb.VOLUMES_RESTORE, newer[2]) == 409
+    assert world.order(od.CommandVerb.VOLUMES_RESTORE, newer[2]) == 409
     assert "no other instance has its data of that time" in world.answer
 
 
@@ -271,10 +271,10 @@ def test_a_new_service_begins_with_a_backup():
 
 def test_a_new_service_takes_the_backup_of_either_kind_of_volume_if_it_fits():
     def begin(text, backup):
-        return first_sources(model(text), backup.id, "", listed(backup), 10.0)
+        return choose_for_new_service(model(text), backup.id, "", listed(backup), 10.0)
 
     of_replicated = saved(volumes=(SavedVolume("r", "data", 100),))
-    assert begin(service(count=1), of_replicated).notes == ()
-    assert begin(svc_yml("snapshot: storage"), files(400)).notes == ()
+    assert begin(service(count=1), of_replicated).warnings == ()
+    assert begin(svc_yml("snapshot: storage"), files(400)).warnings == ()
     with pytest.raises(CannotRestore, match="Raise `size`"):
         begin(svc_yml("snapshot: storage"), files(600))

@@ -3,9 +3,9 @@ backup."""
 
 import pytest
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.launch import backup
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.pods import BackupSource
 from holdfast.mesos.messages import TaskState
 from tests.unit.core.backups.saved import restore_backup, run_of, saved
@@ -51,7 +51,7 @@ def world() -> World:
     made = World(model(SVC_YML), agents=6)
     made.behaviour = {"format": ENDS, "nightly": ENDS}
     made.settle(20)
-    assert made.status() is Status.COMPLETE
+    assert made.status() is PlanStatus.COMPLETE
     made.forget()
     return made
 
@@ -109,7 +109,7 @@ def test_all_go_back_together_and_the_others_wait_for_the_data(world: World) -> 
     assert world.running() == {f"db-{index}-server" for index in range(3)}
     retired = world.core.view(world.now).retired.values()
     assert {volume.id for left in retired for volume in left.reservation.volumes} == before
-    assert world.status("recovery") is Status.COMPLETE
+    assert world.status("recovery") is PlanStatus.COMPLETE
 
 
 def test_nothing_is_restored_while_a_former_member_may_run(world: World) -> None:
@@ -145,9 +145,9 @@ def test_a_new_service_begins_with_the_backup_of_another_one() -> None:
     world.settle(40)
     assert world.names_launched()[:2] == [RESTORED, "db-0-server"]
     assert world.running() == {f"db-{index}-server" for index in range(3)}
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
     # Its own backups go elsewhere.
-    world.order(od.Verb.PLAN_START, "backup-nightly")
+    world.order(od.CommandVerb.PLAN_START, "backup-nightly")
     world.until(lambda: RESTORED in world.running())
     assert (work_of(world).folder, work_of(world).run) == ("db/db-0/nightly", 1)
 
@@ -160,7 +160,7 @@ def test_an_instance_added_later_gets_its_data_from_the_others() -> None:
     world.start(model(SVC_YML.replace("count: 3", "count: 4")))
     world.settle(20)
     assert world.names_launched() == ["db-3-format", "db-3-server"]
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
 
 
 def test_one_whose_agent_is_lost_during_a_backup_does_not_keep_the_others_from_the_next() -> None:
@@ -168,7 +168,7 @@ def test_one_whose_agent_is_lost_during_a_backup_does_not_keep_the_others_from_t
     world = World(model(EACH_FOR_ITSELF), agents=6)
     world.behaviour = {"format": ENDS, "nightly": RUNS}
     world.settle(20)
-    assert world.order(od.Verb.PLAN_START, "backup-nightly") == 200
+    assert world.order(od.CommandVerb.PLAN_START, "backup-nightly") == 200
     world.until(lambda: "db-0-backup-nightly" in world.running())
     world.lose(1)
     world.behaviour = {"nightly": ENDS}
@@ -176,29 +176,29 @@ def test_one_whose_agent_is_lost_during_a_backup_does_not_keep_the_others_from_t
         world.settle(20)
         assert world.names_launched()[-2:] == ["db-1-backup-nightly", "db-2-backup-nightly"]
         world.forget()
-        assert world.order(od.Verb.PLAN_START, "backup-nightly") == 200
+        assert world.order(od.CommandVerb.PLAN_START, "backup-nightly") == 200
     world.end("db-0-backup-nightly")
     world.find(1)
     world.settle(40)
-    assert world.status("backup-nightly") is Status.COMPLETE
+    assert world.status("backup-nightly") is PlanStatus.COMPLETE
 
 
 def test_one_that_is_replaced_before_its_first_data_is_there_begins_with_it_elsewhere() -> None:
     world = World(model(SVC_YML), 6, {"db-0": SOURCE})
     world.behaviour = {"format": ENDS, "nightly": FAILS}
     world.until(lambda: RESTORED in world.running())
-    assert world.order(od.Verb.POD_REPLACE, "db-0", force=True) == 200
+    assert world.order(od.CommandVerb.POD_REPLACE, "db-0", force=True) == 200
     world.behaviour["nightly"] = ENDS
     world.forget()
     world.settle(40)
     assert world.names_launched()[:2] == [RESTORED, "db-0-server"]
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
 
 
 def test_one_that_is_about_to_begin_empty_waits_for_the_data_after_all(world: World) -> None:
     """It has lost its place before, and waits for an offer when the others are restored."""
     world.free_cpus = 0.0
-    assert world.order(od.Verb.POD_REPLACE, "db-1", force=True) == 200
+    assert world.order(od.CommandVerb.POD_REPLACE, "db-1", force=True) == 200
     world.settle(5)
     world.behaviour["nightly"] = RUNS
     assert restore(world) == 200
@@ -216,4 +216,4 @@ def test_all_begin_with_their_backups_at_once_also_if_the_deployment_is_serial()
     world.behaviour, world.ready = {"nightly": ENDS}, False
     world.settle(40)
     assert world.running() == {f"db-{index}-server" for index in range(3)}
-    assert world.status() is not Status.COMPLETE
+    assert world.status() is not PlanStatus.COMPLETE

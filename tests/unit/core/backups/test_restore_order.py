@@ -5,17 +5,17 @@ from dataclasses import replace
 
 import pytest
 
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.agent.backup.rules.manifest import FILES, SavedVolume
-from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.agent.backup.rules.work import Mode
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.backups.restore_order import _size_advice
-from holdfast.core.backups.way_back import failing_restore
-from holdfast.core.errors import Outcome
+from holdfast.core import operator_commands as od
+from holdfast.core.backups.failing_restores import failing_restore
+from holdfast.core.backups.restore_checks import _size_advice
+from holdfast.core.errors import CommandOutcome
 from holdfast.core.launch.backup import work_of
-from holdfast.core.offers.homes import WAIT_SECONDS
-from holdfast.core.records.plan import Status
+from holdfast.core.offers.previous_agents import WAIT_SECONDS
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.view import STALLED_SECONDS
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.room import Room
@@ -48,7 +48,7 @@ NAMES = ("db-0", "db-1", "db-2")
 
 def deployed(svc_yml=ONE, agents=2):
     world = World(model(svc_yml), agents)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     world.forget()
     return world
 
@@ -68,7 +68,7 @@ def answer(world):
 
 def refused(world):
     outcome, text = answer(world)
-    assert outcome is Outcome.CONFLICT
+    assert outcome is CommandOutcome.CONFLICT
     world.settle(3)
     assert not world.core.ledger.retired
     assert not [name for name in world.killed if name.endswith("server")]
@@ -89,7 +89,7 @@ def failing(world, name="db-0"):
 
 
 def is_restored(world):
-    return world.status("recovery") is Status.COMPLETE
+    return world.status("recovery") is PlanStatus.COMPLETE
 
 
 def test_nothing_stops_and_nothing_is_answered_before_the_check_says_yes():
@@ -100,7 +100,7 @@ def test_nothing_stops_and_nothing_is_answered_before_the_check_says_yes():
     assert (world.replied, world.killed) == ({}, [])
     world.end(TASK, TaskState.FINISHED)
     outcome, text = answer(world)
-    assert outcome is Outcome.DONE
+    assert outcome is CommandOutcome.DONE
     assert "NOT checked whether that time can be reached" in text
     assert "Check yourself that server works on the data" in text
     assert not is_restored(world)
@@ -113,7 +113,7 @@ def test_a_no_is_told_in_its_words_and_the_next_command_asks_again():
     for _ in range(2):
         give(world)
         work(world)
-        end_with(world, TASK, Trouble.RESTORE_REFUSED, "there is no WAL")
+        end_with(world, TASK, FailureCode.RESTORE_REFUSED, "there is no WAL")
         assert "there is no WAL. db-0 keeps running" in refused(world)
 
 
@@ -126,7 +126,7 @@ def test_a_slow_check_never_begins_the_restore_later_but_serves_the_next_command
     world.settle(5)
     assert (world.killed, is_restored(world)) == ([], True)
     give(world)
-    assert world.replied["r"].outcome is Outcome.DONE
+    assert world.replied["r"].outcome is CommandOutcome.DONE
 
 
 def test_a_command_that_arrives_after_its_time_is_refused_also_if_it_is_forced():
@@ -142,7 +142,7 @@ def test_each_backup_is_checked_where_an_instance_runs():
     give(world, *run_of(3), all="db")
     assert work(world, "db-2-backup-nightly").backup_id == "00000002"
     world.end(TASK, TaskState.FINISHED)
-    end_with(world, "db-2-backup-nightly", Trouble.DAMAGED, "blocks are lost")
+    end_with(world, "db-2-backup-nightly", FailureCode.DAMAGED, "blocks are lost")
     assert "backup 00000002 on the agent of db-2 failed: blocks are lost" in refused(world)
 
 
@@ -176,7 +176,7 @@ def test_it_waits_until_mesos_has_reported_the_tasks():
 
 def test_it_waits_for_a_backup_that_is_being_made():
     world = deployed()
-    world.order(od.Verb.PLAN_START, "backup-nightly")
+    world.order(od.CommandVerb.PLAN_START, "backup-nightly")
     work(world)
     give(world, seconds=5)
     assert "db-0 is making a backup" in refused(world)
@@ -187,7 +187,7 @@ def test_no_backup_is_made_of_an_instance_that_is_being_restored():
     world = deployed()
     restore_backup(world)
     assert work(world).mode is Mode.RESTORE
-    world.order(od.Verb.PLAN_START, "backup-nightly")
+    world.order(od.CommandVerb.PLAN_START, "backup-nightly")
     world.settle(5)
     assert (world.names_launched(), world.killed) == ([TASK], ["db-0-server"])
     world.end(TASK, TaskState.FINISHED)
@@ -206,7 +206,7 @@ def test_files_do_not_return_to_a_disk_that_others_have_filled():
 
 def test_the_room_is_that_of_the_grown_volume():
     world = deployed()
-    assert world.order(od.Verb.VOLUMES_GROW, "db-0", size=600) == 200
+    assert world.order(od.CommandVerb.VOLUMES_GROW, "db-0", size=600) == 200
     world.until(lambda: world.volumes("db-0")[0].size_mb == 600 and is_restored(world))
     world.forget()
     give(world, room=Room((offer(1, disk=400), offer(2, disk=599))))
@@ -251,13 +251,13 @@ def test_a_backup_beyond_the_size_of_its_volume_is_restored_with_a_warning(mb, i
     world.behaviour["nightly"] = ENDS
     give(world, saved(length=mb << 20, **how))
     outcome, text = answer(world)
-    assert (outcome, "may not fit" in text) == (Outcome.DONE, is_doubted)
+    assert (outcome, "may not fit" in text) == (CommandOutcome.DONE, is_doubted)
 
 
 @pytest.mark.parametrize("backups", [run_of(3), [saved(count=3, for_all=True)]])
 def test_instances_return_to_their_agents_and_keep_their_addresses(backups):
     world = deployed(THREE, 6)
-    assert world.order(od.Verb.POD_REPLACE, "db-0", force=True) == 200
+    assert world.order(od.CommandVerb.POD_REPLACE, "db-0", force=True) == 200
     world.agents["agent-1"].free_disk = 0.0
     world.until(lambda: is_restored(world))
     world.agents["agent-1"].free_disk = 1000.0
@@ -299,7 +299,7 @@ def test_it_does_not_wait_for_ever_for_its_agent():
     assert world.agent_of(TASK) is not home
 
 
-@pytest.mark.parametrize("trouble", sample(list(Trouble)))
+@pytest.mark.parametrize("trouble", sample(list(FailureCode)))
 def test_every_failure_shows_a_way_back_that_works(trouble):
     world = deployed()
     before = world.volumes("db-0")
@@ -307,7 +307,7 @@ def test_every_failure_shows_a_way_back_that_works(trouble):
     work(world)
     assert failing(world) is None
     end_with(world, TASK, trouble, "it broke")
-    hopeless = trouble in (Trouble.DAMAGED, Trouble.NO_SUCH_BACKUP, Trouble.UNSUPPORTED)
+    hopeless = trouble in (FailureCode.DAMAGED, FailureCode.NO_SUCH_BACKUP, FailureCode.UNSUPPORTED)
     assert failing(world).lasting == ("cannot succeed" in failing(world).text) == hopeless
     work(world)
     end_with(world, TASK, trouble, "it broke")
@@ -360,8 +360,8 @@ def test_all_return_together_also_after_a_second_restore_has_failed(backups):
         assert restore_backup(world, *chosen, all="db") == 200
         world.settle(6)
         assert work(world).backup_id == chosen[0].id
-        end_with(world, TASK, Trouble.DAMAGED, "it broke")
-    assert (world.pod("db-1").source is None) == (len(backups) == 1)
+        end_with(world, TASK, FailureCode.DAMAGED, "it broke")
+    assert (world.pod("db-1").restore_source is None) == (len(backups) == 1)
     back, again = failing(world).commands
     assert again == "holdfast restore BACKUP --confirm db"
     world.step(od.RestoreVolume(shlex.split(back)[-1]))
@@ -375,14 +375,17 @@ def test_another_backup_needs_no_more_room_than_the_restore_that_fails():
     restore_backup(world)
     for _ in range(2):
         work(world)
-        end_with(world, TASK, Trouble.COMMAND_FAILED, "it broke")
+        end_with(world, TASK, FailureCode.COMMAND_FAILED, "it broke")
     work(world)
     begun = world.volumes("db-0")
     give(world, saved("00000002"), room=Room((offer(1, disk=0),)))
     assert "r" not in world.replied, "it waits for the end of the try"
-    end_with(world, TASK, Trouble.COMMAND_FAILED, "it broke")
+    end_with(world, TASK, FailureCode.COMMAND_FAILED, "it broke")
     outcome, text = answer(world)
-    assert (outcome, f"`holdfast volumes restore {former.id}`" in text) == (Outcome.DONE, True)
+    assert (outcome, f"`holdfast volumes restore {former.id}`" in text) == (
+        CommandOutcome.DONE,
+        True,
+    )
     assert failing(world) is None
     world.behaviour["nightly"] = RUNS
     assert (work(world).backup_id, world.volumes("db-0")) == ("00000002", begun)
@@ -392,19 +395,19 @@ def test_a_failed_restore_names_its_log_and_one_that_lost_attributes_says_so():
     world = deployed()
     give(world, force=True)
     assert work(world).mode is Mode.RESTORE
-    end_with(world, TASK, Trouble.COMMAND_FAILED, "`restore` ended with exit code 3")
+    end_with(world, TASK, FailureCode.COMMAND_FAILED, "`restore` ended with exit code 3")
     assert "`holdfast logs db-0 backup-nightly`" in failing(world).text
     work(world)
     end_with(world, TASK, 0, "restored db-0 from backup 1a2b3c4d: [!128] tar: Cannot set")
     world.until(lambda: is_restored(world))
     world.step(after=70.0)
-    (note,) = world.core.view(world.now).notes
+    (note,) = world.core.view(world.now).operator_notes
     assert note.startswith("db-0 was restored. WARNING attributes-lost")
 
 
 def test_the_answer_names_an_instance_that_is_paused():
     world = deployed()
-    world.order(od.Verb.POD_PAUSE, "db-0", force=True)
+    world.order(od.CommandVerb.POD_PAUSE, "db-0", force=True)
     world.settle(5)
     give(world, force=True)
     assert "until `holdfast pod resume db-0`" in str(answer(world))
@@ -416,8 +419,8 @@ def test_a_restore_can_be_corrected_while_the_former_servers_hold_their_ports():
     restore_backup(world, backup, all="db")
     room = Room(tuple(offer(n, ports=(2001, 3000)) for n in (1, 2, 3)))
     give(world, backup, all="db", time="latest", room=room)
-    assert answer(world)[0] is Outcome.DONE
-    assert world.core.ledger.pods["db-0"].source.time == "latest"
+    assert answer(world)[0] is CommandOutcome.DONE
+    assert world.core.ledger.pods["db-0"].restore_source.time == "latest"
 
 
 def test_an_instance_that_has_returned_to_its_volumes_has_the_room_that_it_leaves():
@@ -438,10 +441,10 @@ def test_what_prepares_empty_volumes_does_not_run_on_restored_ones_at_the_next_u
     svc_yml = ONE.replace("    tasks:", init)
     world = World(model(svc_yml), 2)
     world.behaviour.update(init=ENDS, nightly=ENDS)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     restore_backup(world)
     world.until(lambda: is_restored(world))
     world.forget()
     world.start(model(svc_yml.replace("cmd: serve", "cmd: serve more")))
     world.settle(20)
-    assert (world.status(), world.names_launched()) == (Status.COMPLETE, ["db-0-server"])
+    assert (world.status(), world.names_launched()) == (PlanStatus.COMPLETE, ["db-0-server"])

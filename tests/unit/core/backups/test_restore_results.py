@@ -2,10 +2,10 @@
 
 import pytest
 
-from holdfast.agent.backup.rules.trouble import Failed
+from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core import orders as od
-from holdfast.core.errors import Outcome
+from holdfast.core import operator_commands as od
+from holdfast.core.errors import CommandOutcome
 from tests.unit.core.backups.saved import listed, restore_backup, saved
 from tests.unit.core.backups.tasks import PLAN, end_with, notes, succeed
 from tests.unit.core.backups.test_restore_order import (
@@ -36,7 +36,7 @@ def restored(world, reported, time=""):
 
 
 def result(world):
-    return world.core.view(world.now).restored.get("db-0")
+    return world.core.view(world.now).restore_results.get("db-0")
 
 
 def ask_times(world, backup):
@@ -93,7 +93,7 @@ def test_the_result_is_gone_when_the_restore_is_undone():
 def test_the_times_of_a_backup_are_shown_and_nothing_stops(svc_yml):
     world = deployed(svc_yml, agents=3)
     assert ask_times(world, saved(for_all=True)) == (
-        Outcome.DONE,
+        CommandOutcome.DONE,
         "Backup 1a2b3c4d has the data of 1970-01-01T00:00:01.000+00:00. db-0 reports: up to 07:30",
     )
     world.settle(3)

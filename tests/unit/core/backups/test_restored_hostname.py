@@ -3,10 +3,10 @@
 import pytest
 
 from holdfast.agent.backup.rules.caveats import Caveat, Noticed, last_line, of_hostnames
-from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.summary import conditions
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.conditions.summary import all_conditions
 from holdfast.core.events import AgentInspected
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from tests.unit.core.backups.tasks import end_with
 from tests.unit.core.backups.test_restore_order import ONE, TASK, give, is_restored, work
 from tests.unit.core.moves.test_images import ABLE
@@ -21,7 +21,7 @@ def named(hostname):
 def deploy(world):
     def is_deployed():
         world.step(*(AgentInspected(agent, ABLE) for agent in world.agents))
-        return world.status() is Status.COMPLETE
+        return world.status() is PlanStatus.COMPLETE
 
     world.round()
     world.until(is_deployed)
@@ -45,8 +45,8 @@ def rename(world, hostname):
 
 def warning(world):
     world.step(after=70.0)
-    found = conditions(world.core.view(world.now))
-    return next((each for each in found if each.code is Code.BACKUP_DOUBTFUL), None)
+    found = all_conditions(world.core.view(world.now))
+    return next((each for each in found if each.code is ConditionCode.BACKUP_DOUBTFUL), None)
 
 
 def test_the_warning_names_the_update_and_ends_with_it():
@@ -55,7 +55,7 @@ def test_the_warning_names_the_update_and_ends_with_it():
     assert "`holdfast backup now nightly` ends this warning" in warning(world).text
     rename(world, "old.example")
     assert warning(world) is None
-    assert world.core.view(world.now).restored["db-0"].text == "db-0 was restored"
+    assert world.core.view(world.now).restore_results["db-0"].text == "db-0 was restored"
 
 
 @pytest.mark.parametrize("hostname", ["old", "third"])

@@ -3,8 +3,8 @@
 import pytest
 
 from holdfast.api.routes.health import health
-from holdfast.core import orders as od
-from holdfast.core.records.plan import Status
+from holdfast.core import operator_commands as od
+from holdfast.core.records.plan import PlanStatus
 from tests.unit.core.backups.tasks import DAY, PLAN, deployed, notes, service, started, task
 from tests.unit.core.world import ENDS, FAILS
 from tests.unit.service.definitions import model
@@ -21,7 +21,7 @@ def backups_in(world, days):
     return len(world.names_launched())
 
 
-@pytest.mark.parametrize("verb", [od.Verb.PLAN_STOP, od.Verb.PLAN_INTERRUPT])
+@pytest.mark.parametrize("verb", [od.CommandVerb.PLAN_STOP, od.CommandVerb.PLAN_INTERRUPT])
 def test_it_is_suspended_until_it_is_resumed(verb):
     world = deployed(DAILY)
     world.behaviour["nightly"] = ENDS
@@ -31,33 +31,35 @@ def test_it_is_suspended_until_it_is_resumed(verb):
     assert backups_in(world, 3) == 0
     told = health(world.core.view(world.now))[1]["notes"]
     assert ["is late" in told[0], "is suspended" in told[1]] == [True, True]
-    assert world.order(od.Verb.PLAN_CONTINUE, PLAN) == 200
+    assert world.order(od.CommandVerb.PLAN_CONTINUE, PLAN) == 200
     assert world.settle(5).names_launched() == [task(0)]
     assert (backups_in(world, 2), notes(world)) == (2, "")
 
 
-@pytest.mark.parametrize(("verb", "later"), [(od.Verb.PLAN_STOP, 2), (od.Verb.PLAN_INTERRUPT, 0)])
+@pytest.mark.parametrize(
+    ("verb", "later"), [(od.CommandVerb.PLAN_STOP, 2), (od.CommandVerb.PLAN_INTERRUPT, 0)]
+)
 def test_a_start_ends_a_stop_but_no_pause(verb, later):
     world = deployed(DAILY)
     world.behaviour["nightly"] = ENDS
     world.order(verb, PLAN)
-    world.order(od.Verb.PLAN_START, PLAN)
+    world.order(od.CommandVerb.PLAN_START, PLAN)
     assert ("suspended" in world.answer) == (not later)
-    assert world.settle(5).status(PLAN) is Status.COMPLETE
+    assert world.settle(5).status(PLAN) is PlanStatus.COMPLETE
     assert backups_in(world, 2) == later
 
 
 def test_a_stop_ends_the_task_and_a_forced_step_says_so():
     world = deployed(DAILY)
-    world.order(od.Verb.PLAN_START, PLAN)
+    world.order(od.CommandVerb.PLAN_START, PLAN)
     started(world, 0)
-    world.order(od.Verb.PLAN_STOP, PLAN)
-    assert (world.settle(3).killed, world.status(PLAN)) == ([task(0)], Status.WAITING)
-    world.order(od.Verb.PLAN_START, PLAN)
+    world.order(od.CommandVerb.PLAN_STOP, PLAN)
+    assert (world.settle(3).killed, world.status(PLAN)) == ([task(0)], PlanStatus.WAITING)
+    world.order(od.CommandVerb.PLAN_START, PLAN)
     started(world, 0)
-    assert world.order(od.Verb.PLAN_FORCE_COMPLETE, PLAN) == 200
+    assert world.order(od.CommandVerb.PLAN_FORCE_COMPLETE, PLAN) == 200
     (step,) = world.settle(3).plan(PLAN).steps()
-    assert (step.status, "skipped" in step.message) == (Status.COMPLETE, True)
+    assert (step.status, "skipped" in step.message) == (PlanStatus.COMPLETE, True)
     assert world.core.ledger.backups[PLAN].made == {}
 
 

@@ -2,11 +2,11 @@
 
 import pytest
 
-from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.failure_codes import FailureCode
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core import orders as od
-from holdfast.core.records.plan import Status
-from holdfast.core.records.runs import ResultCode
+from holdfast.core import operator_commands as od
+from holdfast.core.records.backup_runs import ResultCode
+from holdfast.core.records.plan import PlanStatus
 from tests.unit.core.backups.tasks import (
     DAY,
     PLAN,
@@ -29,7 +29,7 @@ ALONE = service("timeout: 10m", count=1, method="snapshot: stop")
 
 def stopped(svc_yml=ALONE):
     world = deployed(svc_yml)
-    world.order(od.Verb.PLAN_START, PLAN)
+    world.order(od.CommandVerb.PLAN_START, PLAN)
     assert succeed(world, 0).mode is Mode.CHECK_BACKUP
     assert started(world, 0).mode is Mode.BACK_UP
     assert SERVER not in world.running()
@@ -44,7 +44,7 @@ def test_an_instance_is_stopped_for_its_backup_and_no_other_meanwhile():
     world.settle(5)
     assert world.killed == [SERVER, "db-1-server"]
     assert world.volumes("db-0") == before
-    assert world.status("recovery") is world.status(PLAN) is Status.COMPLETE
+    assert world.status("recovery") is world.status(PLAN) is PlanStatus.COMPLETE
 
 
 def test_only_the_backup_of_a_stopped_instance_writes_its_config_files():
@@ -53,16 +53,16 @@ def test_only_the_backup_of_a_stopped_instance_writes_its_config_files():
     world = stopped(ALONE.replace("cmd: serve", f"cmd: serve, {configs}"))
     assert [each.destination for each in world.launch_of(task(0)).templates] == ["app.conf"]
     succeed(world, 0)
-    world.order(od.Verb.PLAN_START, VERIFY)
+    world.order(od.CommandVerb.PLAN_START, VERIFY)
     started(world, 0)
     assert world.launch_of(task(0)).templates == ()
 
 
 def test_nothing_stops_for_a_repository_that_does_not_answer():
     world = deployed(ALONE)
-    world.order(od.Verb.PLAN_START, PLAN)
+    world.order(od.CommandVerb.PLAN_START, PLAN)
     for _ in range(3):
-        fail(world, 0, Trouble.UNREACHABLE, "no answer")
+        fail(world, 0, FailureCode.UNREACHABLE, "no answer")
     world.settle(10, after=600.0)
     assert (world.killed, world.running()) == ([], {SERVER})
     assert world.plan(PLAN).errors == ("db-0: it failed: it was not stopped: no answer",)
@@ -70,16 +70,16 @@ def test_nothing_stops_for_a_repository_that_does_not_answer():
 
 def test_nothing_stops_while_the_check_hangs():
     world = deployed(ALONE)
-    world.order(od.Verb.PLAN_START, PLAN)
+    world.order(od.CommandVerb.PLAN_START, PLAN)
     world.settle(20, after=30.0)
     assert (world.killed, result(world, 0).code) == ([task(0)], ResultCode.TIMED_OUT)
 
 
 def test_a_pause_keeps_the_server_running_although_the_check_says_yes():
     world = deployed(ALONE)
-    world.order(od.Verb.PLAN_START, PLAN)
+    world.order(od.CommandVerb.PLAN_START, PLAN)
     started(world, 0)
-    world.order(od.Verb.PLAN_INTERRUPT, PLAN)
+    world.order(od.CommandVerb.PLAN_INTERRUPT, PLAN)
     succeed(world, 0)
     assert world.settle(5).killed == []
 
@@ -89,7 +89,7 @@ def test_a_pause_keeps_the_server_running_although_the_check_says_yes():
 def test_the_server_is_back_by_the_deadline(jump, can_be_killed, monkeypatch):
     world = deployed(ALONE)
     world.now += 2000 * DAY
-    world.order(od.Verb.PLAN_START, PLAN)
+    world.order(od.CommandVerb.PLAN_START, PLAN)
     succeed(world, 0), started(world, 0)
     if not can_be_killed:
         monkeypatch.setattr(world, "_kill", lambda task_id: None)
@@ -119,7 +119,7 @@ def test_a_long_stop_is_told():
     assert failures(world.settle(2)) == []
     assert failures(world.settle(3, after=30.0)) == [f"{PLAN} db-0"]
     assert "db-0 has been stopped for backup-nightly" in notes(world)
-    world.order(od.Verb.PLAN_STOP, PLAN)
+    world.order(od.CommandVerb.PLAN_STOP, PLAN)
     assert (world.settle(5).running(), failures(world)) == ({SERVER}, [])
 
 
@@ -137,25 +137,25 @@ MEMBERS = service("member: is-standby", method="snapshot: stop")
 
 def test_member_is_asked_while_the_server_runs_and_only_the_chosen_one_stops():
     world = deployed(MEMBERS)
-    world.order(od.Verb.PLAN_START, PLAN, parameters={"no_proxy": "db"})
+    world.order(od.CommandVerb.PLAN_START, PLAN, parameters={"no_proxy": "db"})
     check = started(world, 0)
     assert (check.mode, check.commands.member) == (Mode.CHECK_BACKUP, "is-standby")
     assert world.launch_of(task(0)).environment["no_proxy"] == "db"
-    fail(world, 0, Trouble.LEFT_TO_ANOTHER)
+    fail(world, 0, FailureCode.LEFT_TO_ANOTHER)
     assert succeed(world, 1).commands.member == "is-standby"
     backup = succeed(world, 1)
     assert (backup.mode, backup.commands.member, backup.for_all) == (Mode.BACK_UP, "", True)
     assert world.settle(5).killed == ["db-1-server"]
     assert [result(world, n).code for n in (0, 1)] == [ResultCode.LEFT, ResultCode.MADE]
-    assert (world.status(PLAN), failures(world), notes(world)) == (Status.COMPLETE, [], "")
+    assert (world.status(PLAN), failures(world), notes(world)) == (PlanStatus.COMPLETE, [], "")
     assert not [name for name in world.core.view(world.now).counters if "failures" in name]
 
 
 def test_if_member_succeeds_nowhere_the_first_stops_after_a_check_without_it():
     world = deployed(MEMBERS)
-    world.order(od.Verb.PLAN_START, PLAN)
-    fail(world, 0, Trouble.LEFT_TO_ANOTHER), fail(world, 1, Trouble.LEFT_TO_ANOTHER)
+    world.order(od.CommandVerb.PLAN_START, PLAN)
+    fail(world, 0, FailureCode.LEFT_TO_ANOTHER), fail(world, 1, FailureCode.LEFT_TO_ANOTHER)
     check = succeed(world, 0)
     assert (check.mode, check.commands.member) == (Mode.CHECK_BACKUP, "")
     assert succeed(world, 0).mode is Mode.BACK_UP
-    assert (world.settle(5).killed, world.status(PLAN)) == ([SERVER], Status.COMPLETE)
+    assert (world.settle(5).killed, world.status(PLAN)) == ([SERVER], PlanStatus.COMPLETE)

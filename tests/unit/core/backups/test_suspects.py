@@ -2,12 +2,12 @@
 
 import pytest
 
-from holdfast.agent.backup.rules.trouble import Trouble
-from holdfast.core import orders as od
+from holdfast.agent.backup.rules.failure_codes import FailureCode
+from holdfast.core import operator_commands as od
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.backups.suspects import suspects
-from holdfast.core.records.plan import Status
-from holdfast.core.records.runs import HISTORY
+from holdfast.core.records.backup_runs import KEPT_BACKUP_RUNS
+from holdfast.core.records.plan import PlanStatus
 from holdfast.mesos.messages import TaskState
 from tests.unit.core.backups.tasks import (
     PLAN,
@@ -24,10 +24,10 @@ from tests.unit.core.backups.tasks import (
 
 def start(world, plan):
     world.settle(2, after=10.0).forget()
-    world.order(od.Verb.PLAN_START, plan)
+    world.order(od.CommandVerb.PLAN_START, plan)
 
 
-def after_a_failed_test(trouble=Trouble.COMMAND_FAILED, keys="member: sound"):
+def after_a_failed_test(trouble=FailureCode.COMMAND_FAILED, keys="member: sound"):
     world = deployed(service(keys, count=3))
     start(world, PLAN)
     succeed(world, 0)
@@ -42,7 +42,7 @@ def found(world):
 
 def test_others_back_up_also_after_their_test_has_passed():
     world = after_a_failed_test()
-    for _ in range(HISTORY + 1):
+    for _ in range(KEPT_BACKUP_RUNS + 1):
         start(world, PLAN)
         succeed(world, 1)
         assert world.names_launched() == [task(1)]
@@ -56,7 +56,7 @@ def test_the_maker_is_suspected_and_not_the_instance_that_has_tested():
     start(world, PLAN)
     succeed(world, 1)
     start(world, VERIFY)
-    fail(world, 0, Trouble.COMMAND_FAILED)
+    fail(world, 0, FailureCode.COMMAND_FAILED)
     start(world, PLAN)
     succeed(world, 2)
     assert found(world) == {"db-0", "db-1"}
@@ -65,10 +65,10 @@ def test_the_maker_is_suspected_and_not_the_instance_that_has_tested():
 def test_it_makes_the_backup_if_no_other_does():
     world = after_a_failed_test()
     start(world, PLAN)
-    fail(world, 1, Trouble.NOT_SHARED)
-    fail(world, 2, Trouble.NOT_SHARED)
+    fail(world, 1, FailureCode.NOT_SHARED)
+    fail(world, 2, FailureCode.NOT_SHARED)
     succeed(world, 0)
-    assert (world.status(PLAN), found(world)) == (Status.COMPLETE, set())
+    assert (world.status(PLAN), found(world)) == (PlanStatus.COMPLETE, set())
 
 
 def test_it_is_also_last_if_member_succeeds_nowhere():
@@ -87,7 +87,7 @@ def test_a_test_of_the_same_backup_that_passes_ends_the_suspicion():
     assert found(world) == set()
 
 
-@pytest.mark.parametrize("trouble", [Trouble.DAMAGED, Trouble.NOT_SHARED])
+@pytest.mark.parametrize("trouble", [FailureCode.DAMAGED, FailureCode.NOT_SHARED])
 def test_a_fault_of_the_repository_is_not_the_members(trouble):
     assert found(after_a_failed_test(trouble)) == set()
 
@@ -95,6 +95,6 @@ def test_a_fault_of_the_repository_is_not_the_members(trouble):
 @pytest.mark.parametrize(("keys", "way_out"), [("member: sound", "other members"), ("", "Keep")])
 def test_the_failure_names_damaged_data_and_a_way_out(keys, way_out):
     world = after_a_failed_test(keys=keys).settle(2, after=10.0)
-    (text,) = (f.text for f in world.core.view(world.now).findings if "on trial" in f.text)
+    (text,) = (f.text for f in world.core.view(world.now).backup_findings if "on trial" in f.text)
     assert "may be damaged" in text
     assert way_out in text

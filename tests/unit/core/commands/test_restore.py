@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.orders import Verb
-from holdfast.core.records.plan import Status
+from holdfast.core import operator_commands as od
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.pods import Retired
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import AfterReplaceSpec, Goal, ServiceSpec, VolumeSpec
@@ -39,7 +39,7 @@ def left(world: World, name: str = "db-0") -> Retired:
 
 
 def give_up(world: World, name: str = "db-0") -> int:
-    return world.order(Verb.POD_REPLACE, name, empty=(name,))
+    return world.order(CommandVerb.POD_REPLACE, name, empty=(name,))
 
 
 def restore(world: World, volume_id: str, force: bool = False) -> int:
@@ -57,7 +57,7 @@ def restore(world: World, volume_id: str, force: bool = False) -> int:
 
 def is_given_up(world: World, name: str = "db-0") -> bool:
     """Whether an order that only says `pod replace` gives the data up at once."""
-    assert world.order(Verb.POD_REPLACE, name) == 200
+    assert world.order(CommandVerb.POD_REPLACE, name) == 200
     return any(each.pod == name for each in world.core.ledger.retired.values())
 
 
@@ -66,7 +66,7 @@ def test_what_is_out_of_reach_is_given_up_at_once_by_name_alone() -> None:
     lost(world, "db-0")
     world.now += 12
     for parameters in ({}, {"force": True}, {"empty": ("db-1",)}):
-        assert world.order(Verb.POD_REPLACE, "db-0", **parameters) == 200
+        assert world.order(CommandVerb.POD_REPLACE, "db-0", **parameters) == 200
         assert "db-0 will be replaced in 10 min if its agent is not back by then" in world.answer
         assert "db-0 starts with an EMPTY volume" in world.answer
         assert "unreachable for 12 s and may come back" in world.answer
@@ -115,7 +115,7 @@ def test_such_an_order_can_be_called_off() -> None:
     world = deployed(single(), agents=2)
     lost(world, "db-0")
     assert not is_given_up(world)
-    assert world.order(Verb.POD_RESTART, "db-0") == 200
+    assert world.order(CommandVerb.POD_RESTART, "db-0") == 200
     world.settle(10, after=100.0)
     assert not world.core.ledger.retired
 
@@ -124,10 +124,10 @@ def test_recovery_does_not_give_it_up_either() -> None:
     world = deployed(single(), agents=2)
     lost(world, "db-0")
     seen = {"seen": ("pod replace db-0",)}
-    assert world.order(Verb.RECOVER, "all", **seen) == 409
+    assert world.order(CommandVerb.RECOVER, "all", **seen) == 409
     assert "EMPTY volume" in world.answer
     assert not world.core.ledger.retired
-    assert world.order(Verb.RECOVER, "all", **seen, empty=("db-0",)) == 200
+    assert world.order(CommandVerb.RECOVER, "all", **seen, empty=("db-0",)) == 200
     assert left(world).reason.text == "replaced by the operator"
 
 
@@ -136,13 +136,13 @@ def test_one_order_that_gives_up_too_much_stops_all_others() -> None:
     for name in ("db-0", "db-1"):
         lost(world, name)
     seen = {"seen": ("pod replace db-0", "pod replace db-1"), "empty": ("db-0",)}
-    assert world.order(Verb.RECOVER, "all", **seen) == 409
+    assert world.order(CommandVerb.RECOVER, "all", **seen) == 409
     assert not world.core.ledger.retired
 
 
 def test_what_runs_is_replaced_as_ever() -> None:
     world = deployed(single(), agents=2)
-    assert world.order(Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(CommandVerb.POD_REPLACE, "db-0") == 200
     assert "starts with an EMPTY volume" in world.answer
 
 
@@ -173,7 +173,7 @@ def test_one_that_is_still_being_filled_has_no_copy() -> None:
     spec = build(task("node", volumes=DATA), count=3, min_serving_copies=2)
     world = deployed(spec, agents=5)
     world.behaviour["node"] = ()
-    assert world.order(Verb.POD_REPLACE, "db-1") == 200
+    assert world.order(CommandVerb.POD_REPLACE, "db-1") == 200
     world.settle(5)
     lost(world, "db-0")
     assert not is_given_up(world)
@@ -187,7 +187,7 @@ def test_a_launch_that_never_ran_left_no_data() -> None:
     agent = world.agents[f"agent-{host(world, 'db-0')}"]
     world._status(agent, world.task("db-0", "node").id, TaskState.ERROR, "SOURCE_MASTER")
     world.step(ev.AgentFailed(f"agent-{host(world, 'db-0')}"))
-    assert world.order(Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(CommandVerb.POD_REPLACE, "db-0") == 200
 
 
 # Giving back
@@ -203,7 +203,7 @@ def test_a_replacement_is_undone_before_its_agent_is_back() -> None:
     world.find(number)
     world.settle()
     assert [*world.killed, *world.names_launched()] == [], "it never noticed"
-    assert world.status("recovery") is Status.COMPLETE
+    assert world.status("recovery") is PlanStatus.COMPLETE
 
 
 def test_it_takes_the_place_of_the_newer_one() -> None:
@@ -223,7 +223,7 @@ def test_it_takes_the_place_of_the_newer_one() -> None:
     assert (volume(world), host(world, "db-0")) == (data, number)
     assert (world.killed, world.names_launched()) == (["db-0-node"], ["db-0-node"])
     assert left(world).reservation.volumes[0].id == newer
-    assert world.status("recovery") is Status.COMPLETE
+    assert world.status("recovery") is PlanStatus.COMPLETE
     assert restore(world, newer) == 200, "and back"
     world.settle()
     assert volume(world) == newer
@@ -233,7 +233,7 @@ def test_on_the_same_agent_the_newer_one_makes_room() -> None:
     spec = single()
     world = deployed(spec, agents=1)
     data = volume(world)
-    assert world.order(Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(CommandVerb.POD_REPLACE, "db-0") == 200
     world.settle()
     assert volume(world) != data
     world.free_cpus = 0.0
@@ -264,7 +264,7 @@ def test_what_runs_is_left_alone_while_the_volume_is_not_offered() -> None:
 def test_the_budget_is_kept_unless_by_force() -> None:
     world = deployed(build(task("node", volumes=DATA), count=2), agents=4)
     data = volume(world)
-    assert world.order(Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(CommandVerb.POD_REPLACE, "db-0") == 200
     world.settle(20)
     lost(world, "db-1")
     assert restore(world, data) == 409
@@ -279,20 +279,20 @@ def test_one_off_tasks_do_not_run_again_on_its_data() -> None:
     world.behaviour["format"] = ENDS
     world.settle(20)
     data = volume(world)
-    world.order(Verb.POD_REPLACE, "db-0")
+    world.order(CommandVerb.POD_REPLACE, "db-0")
     world.settle(20)
     assert world.names_launched().count("db-0-format") == 2
     world.forget()
     assert restore(world, data) == 200
     world.settle(20)
     assert world.names_launched() == ["db-0-node"]
-    assert (volume(world), world.status()) == (data, Status.COMPLETE)
+    assert (volume(world), world.status()) == (data, PlanStatus.COMPLETE)
 
 
 def test_an_update_since_is_made_up_for() -> None:
     world = deployed(single(), agents=2)
     data = volume(world)
-    world.order(Verb.POD_REPLACE, "db-0")
+    world.order(CommandVerb.POD_REPLACE, "db-0")
     world.settle()
     more = changed(single(), env={"A": "1"}, volumes=(*DATA, VolumeSpec("log", 10)))
     world.start(more)
@@ -304,7 +304,7 @@ def test_an_update_since_is_made_up_for() -> None:
     held = world.pod("db-0").reservation
     assert held is not None
     assert [each.path for each in held.volumes] == ["data", "log"]
-    assert (held.volumes[0].id, world.status()) == (data, Status.COMPLETE)
+    assert (held.volumes[0].id, world.status()) == (data, PlanStatus.COMPLETE)
 
 
 def test_one_that_was_scaled_away_comes_back_with_its_data() -> None:
@@ -332,7 +332,7 @@ def test_another_instance_may_have_taken_its_host() -> None:
     world.settle()
     world.find(number)
     world.settle()
-    assert world.order(Verb.POD_REPLACE, "db-1") == 200
+    assert world.order(CommandVerb.POD_REPLACE, "db-1") == 200
     world.settle()
     assert host(world, "db-1") == number
     assert restore(world, data, force=True) == 409
@@ -345,8 +345,8 @@ def test_what_cannot_be_given_back_is_told() -> None:
     assert restore(world, "nothing") == 404
     assert restore(world, data) == 409
     assert "db-0 already uses volume" in world.answer
-    world.order(Verb.POD_REPLACE, "db-0")
-    assert world.order(Verb.VOLUMES_DESTROY, data) == 200
+    world.order(CommandVerb.POD_REPLACE, "db-0")
+    assert world.order(CommandVerb.VOLUMES_DESTROY, data) == 200
     assert restore(world, data) == 409
     assert "is marked for destruction" in world.answer
 
@@ -356,13 +356,13 @@ def test_the_others_learn_its_address_again() -> None:
 
     world = deployed(ring(), agents=5)
     data = volume(world)
-    world.order(Verb.POD_REPLACE, "db-0")
+    world.order(CommandVerb.POD_REPLACE, "db-0")
     world.settle(60)
     world.forget()
     assert restore(world, data) == 200
     world.settle(60)
     assert world.killed == ["db-0-node", "db-1-node", "db-2-node", "db-3-node"]
-    assert world.status("recovery") is Status.COMPLETE
+    assert world.status("recovery") is PlanStatus.COMPLETE
 
 
 def test_an_agent_under_another_id_has_it_still() -> None:
@@ -400,11 +400,11 @@ def test_an_agent_marked_gone_must_be_back() -> None:
 def test_the_record_keeps_all_of_the_instance() -> None:
     world = deployed(single(), agents=2)
     before = world.pod("db-0")
-    world.order(Verb.POD_REPLACE, "db-0")
-    former = left(world).former
+    world.order(CommandVerb.POD_REPLACE, "db-0")
+    former = left(world).former_record
     assert replace(former, tasks=()) == replace(before, tasks=())
     world.start(single())
-    assert left(world).former.executor == before.executor
+    assert left(world).former_record.executor == before.executor
 
 
 @pytest.mark.parametrize("ran", [True, False])
@@ -418,13 +418,17 @@ def test_one_that_left_before_it_was_deployed_is_down_until_it_has_proven_itself
         agent = world.agents[f"agent-{host(world, 'db-0')}"]
         world._status(agent, world.task("db-0", "node").id, TaskState.ERROR, "SOURCE_MASTER")
         agent.tasks.clear()
-    assert world.order(Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(CommandVerb.POD_REPLACE, "db-0") == 200
     world.behaviour.clear()
-    world.until(lambda: world.status() is Status.COMPLETE and not world.pod("db-1").restart)
+    world.until(
+        lambda: world.status() is PlanStatus.COMPLETE and not world.pod("db-1").pending_restart
+    )
     world.settle(60)
     world.forget()
     assert restore(world, data) == 200
-    assert world.pod("db-0").hook == "replace", "`create` might begin a cluster without data"
+    assert world.pod("db-0").pending_hook == "replace", (
+        "`create` might begin a cluster without data"
+    )
     world.until(lambda: "db-0-node" in world.names_launched())
     began = world.now
     world.until(lambda: "db-1-node" in world.killed)

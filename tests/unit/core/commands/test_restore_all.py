@@ -2,8 +2,8 @@
 
 import pytest
 
-from holdfast.core import orders as od
-from holdfast.core.records.plan import Status
+from holdfast.core import operator_commands as od
+from holdfast.core.records.plan import PlanStatus
 from tests.unit.core.backups import test_restore
 from tests.unit.core.commands.test_restore import restore, volume
 from tests.unit.core.recovery.test_policy import host
@@ -23,7 +23,7 @@ def world() -> World:
     """The service, deployed."""
     made = World(model(test_restore.SVC_YML), agents=7)
     made.behaviour = {"format": ENDS, "nightly": ENDS}
-    made.until(lambda: made.status() is Status.COMPLETE)
+    made.until(lambda: made.status() is PlanStatus.COMPLETE)
     return made
 
 
@@ -34,7 +34,9 @@ def former(world: World) -> dict[str, str]:
     for name in NAMES:
         world.agents[f"agent-{host(world, name)}"].free_disk = 0.0
     assert test_restore.restore(world) == 200
-    world.until(lambda: world.running() == SERVERS and world.status("recovery") is Status.COMPLETE)
+    world.until(
+        lambda: world.running() == SERVERS and world.status("recovery") is PlanStatus.COMPLETE
+    )
     assert not set(volumes(world).values()) & set(had.values())
     world.forget()
     return had
@@ -93,7 +95,7 @@ def test_an_instance_that_was_added_since_is_filled_by_the_others(
 def test_without_the_former_data_of_the_first_a_backup_is_needed(
     world: World, former: dict[str, str]
 ) -> None:
-    assert world.order(od.Verb.VOLUMES_DESTROY, former["db-0"]) == 200
+    assert world.order(od.CommandVerb.VOLUMES_DESTROY, former["db-0"]) == 200
     world.settle(10)
     assert restore(world, former["db-1"]) == 409
     assert "Restore a backup instead" in world.answer
@@ -105,7 +107,7 @@ def test_the_last_former_volume_does_not_join_the_others(
     world: World, former: dict[str, str], kept: str
 ) -> None:
     for name in former.keys() - {kept}:
-        assert world.order(od.Verb.VOLUMES_DESTROY, former[name]) == 200
+        assert world.order(od.CommandVerb.VOLUMES_DESTROY, former[name]) == 200
     world.settle(10)
     assert restore(world, former[kept]) == 409
     assert "they would overwrite the volume" in world.answer

@@ -7,12 +7,12 @@ import pytest
 from holdfast.api.routes.drain_order import check, order
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.records.causes import DRAINED
-from holdfast.core.records.plan import Status
-from holdfast.core.recovery.decision import Choice
+from holdfast.core.records.plan import PlanStatus
+from holdfast.core.recovery.decision import RecoveryChoice
 from holdfast.core.recovery.failure import FailureCause
-from holdfast.core.recovery.proposal import proposal
+from holdfast.core.recovery.proposal import propose_commands
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.failure_model import ReplacementPolicy
 from tests.commands import status_of
@@ -52,30 +52,30 @@ def drain(world: World, number: int, state: TaskState = TaskState.KILLED) -> Non
 def test_a_closed_host_is_emptied_and_waits_until_it_is_opened() -> None:
     world = deployed()
     volumes = world.volumes("db-0")
-    assert world.order(od.Verb.MAINTENANCE_START, "host-1") == 200
+    assert world.order(od.CommandVerb.MAINTENANCE_START, "host-1") == 200
     assert "db-0 will be stopped, within max-unavailable" in world.answer
     world.settle()
     assert world.killed == ["db-0-node"]
     assert world.running() == {"db-1-node", "db-2-node"}
     assert reason(world, "db-0").startswith("its agent host-1 is in maintenance")
-    assert world.task("db-0", "node").failures == 0
+    assert world.task("db-0", "node").failure_count == 0
     world.settle(5, after=100.0)
     assert not world.launched
-    assert world.order(od.Verb.MAINTENANCE_END, "host-1") == 200
+    assert world.order(od.CommandVerb.MAINTENANCE_END, "host-1") == 200
     world.settle()
     assert world.names_launched() == ["db-0-node"]
     assert world.volumes("db-0") == volumes
-    assert world.status("recovery") is Status.COMPLETE
+    assert world.status("recovery") is PlanStatus.COMPLETE
 
 
 def test_two_closed_hosts_are_emptied_one_after_the_other() -> None:
     world = deployed()
-    world.order(od.Verb.MAINTENANCE_START, "host-1")
-    world.order(od.Verb.MAINTENANCE_START, "host-2")
+    world.order(od.CommandVerb.MAINTENANCE_START, "host-1")
+    world.order(od.CommandVerb.MAINTENANCE_START, "host-2")
     world.settle()
     assert world.killed == ["db-0-node"]
     assert "max-unavailable" in reason(world, "db-1")
-    world.order(od.Verb.MAINTENANCE_END, "host-1")
+    world.order(od.CommandVerb.MAINTENANCE_END, "host-1")
     world.until(lambda: "db-0-node" in world.running())
     world.settle()
     assert world.killed == ["db-0-node", "db-1-node"]
@@ -84,7 +84,7 @@ def test_two_closed_hosts_are_emptied_one_after_the_other() -> None:
 
 def test_a_closed_host_outlives_the_scheduler_and_gets_nothing_new() -> None:
     world = World(service(2), 3)
-    world.order(od.Verb.MAINTENANCE_START, "host-1")
+    world.order(od.CommandVerb.MAINTENANCE_START, "host-1")
     assert "No pod of this service is there now" in world.answer
     spec = world.core.ledger.service
     world.start(spec)
@@ -93,9 +93,9 @@ def test_a_closed_host_outlives_the_scheduler_and_gets_nothing_new() -> None:
         pod.reservation.hostname for pod in world.core.ledger.pods.values() if pod.reservation
     }
     assert places == {"host-2", "host-3"}
-    world.order(od.Verb.MAINTENANCE_START, "host-2")
+    world.order(od.CommandVerb.MAINTENANCE_START, "host-2")
     world.settle()
-    world.order(od.Verb.POD_REPLACE, "db-0")
+    world.order(od.CommandVerb.POD_REPLACE, "db-0")
     world.settle()
     agents = world.core.view(world.now).explanations["db-0"].agents
     assert agents["host-1"] == "maintenance: `holdfast maintenance end host-1` ends it"
@@ -104,15 +104,17 @@ def test_a_closed_host_outlives_the_scheduler_and_gets_nothing_new() -> None:
 @pytest.mark.parametrize(
     ("verb", "host", "status"),
     [
-        (od.Verb.MAINTENANCE_END, "host-1", 404),
-        (od.Verb.MAINTENANCE_START, "", 400),
-        (od.Verb.MAINTENANCE_START, "a/b", 400),
-        (od.Verb.MAINTENANCE_START, "host-9", 409),
+        (od.CommandVerb.MAINTENANCE_END, "host-1", 404),
+        (od.CommandVerb.MAINTENANCE_START, "", 400),
+        (od.CommandVerb.MAINTENANCE_START, "a/b", 400),
+        (od.CommandVerb.MAINTENANCE_START, "host-9", 409),
     ],
 )
-def test_orders_that_make_no_sense_change_nothing(verb: od.Verb, host: str, status: int) -> None:
+def test_orders_that_make_no_sense_change_nothing(
+    verb: od.CommandVerb, host: str, status: int
+) -> None:
     world = deployed()
-    world.order(od.Verb.MAINTENANCE_START, "host-9")
+    world.order(od.CommandVerb.MAINTENANCE_START, "host-9")
     before = dict(world.core.ledger.cordons)
     assert world.order(verb, host) == status
     assert world.core.ledger.cordons == before
@@ -129,8 +131,8 @@ def test_a_drained_agent_is_waited_for_and_counts_as_no_failure() -> None:
         assert reason(world, "db-1") == (
             "it waits until agent host-2, which Mesos drained, is reactivated"
         )
-        assert world.order(od.Verb.POD_RESTART, "db-0") == 409
-        assert world.task("db-1", "node").failures == 0
+        assert world.order(od.CommandVerb.POD_RESTART, "db-0") == 409
+        assert world.task("db-1", "node").failure_count == 0
         world.agents["agent-2"].reachable = True
         world.settle(4)
         assert len(world.running()) == 3
@@ -153,14 +155,14 @@ def test_no_policy_replaces_what_waits_for_a_drained_agent() -> None:
     drain(world, 2)
     world.settle(30, after=100.0)
     assert not world.core.ledger.retired
-    verdict = world.core.view(world.now).verdicts["db-1"]
+    verdict = world.core.view(world.now).recovery_decisions["db-1"]
     assert (verdict.choice, verdict.cause, verdict.deadline) == (
-        Choice.WAIT,
+        RecoveryChoice.WAIT,
         FailureCause.DRAINED,
         None,
     )
     assert "Mesos drained its agent host-2" in verdict.reason
-    assert not proposal([verdict], None), "it cannot start there, and its data is not lost"
+    assert not propose_commands([verdict], None), "it cannot start there, and its data is not lost"
     # The machine dies while it is drained, and the scheduler restarts.
     world.step(ev.AgentFailed("agent-2"))
     world.start(world.core.ledger.service)
@@ -176,11 +178,11 @@ def test_no_policy_replaces_what_waits_for_a_drained_agent() -> None:
 
 def test_no_policy_replaces_what_was_stopped_for_a_closed_host() -> None:
     world = with_policy()
-    assert world.order(od.Verb.MAINTENANCE_START, "host-1") == 200
+    assert world.order(od.CommandVerb.MAINTENANCE_START, "host-1") == 200
     world.settle(30, after=100.0)
     assert "db-0-node" not in world.running()
     assert not world.core.ledger.retired
-    assert "db-0" not in world.core.view(world.now).verdicts
+    assert "db-0" not in world.core.view(world.now).recovery_decisions
 
 
 def test_a_drain_that_marks_the_agent_gone_gives_it_up_at_once() -> None:
@@ -206,7 +208,7 @@ def test_what_waits_for_a_drained_agent_is_given_up_once_that_is_marked_gone() -
 def test_a_task_that_ends_while_its_agent_is_well_is_a_failure() -> None:
     world = deployed()
     world.end("db-1-node", TaskState.KILLED)
-    assert world.task("db-1", "node").failures == 1
+    assert world.task("db-1", "node").failure_count == 1
 
 
 # -- beforehand -----------------------------------------------------------------------------------
@@ -230,7 +232,7 @@ def test_the_check_tells_what_would_go_down() -> None:
 
 def test_the_check_counts_what_mesos_was_told_may_go() -> None:
     view = deployed().core.view(0.0)
-    going = replace(view, upkeep=replace(view.upkeep, going=("db-2",)))
+    going = replace(view, maintenance=replace(view.maintenance, may_go_down=("db-2",)))
     assert not check(view, ["host-1"]).problems
     assert check(going, ["host-1"]).problems
 

@@ -7,7 +7,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.disruption.disruption_check import (
     ANSWER_TIMEOUT_SECONDS,
     FIRST_RETRY_SECONDS,
@@ -15,7 +15,7 @@ from holdfast.core.disruption.disruption_check import (
     URL_PAUSE_WAIT_SECONDS,
     VALID_SECONDS,
 )
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.mesos.messages import InverseOffer, TaskState, Unavailability
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.failure_model import ReplacementPolicy
@@ -55,14 +55,14 @@ class Guarded(World):
     def reason(self, name: str) -> str:
         return self.core.view(self.now).explanations[name].reason
 
-    def command(self, verb: od.Verb, target: str, **parts: Any) -> None:
+    def command(self, verb: od.CommandVerb, target: str, **parts: Any) -> None:
         self.step(command_for(verb, target, id=f"c{len(self.replies)}", **parts))
 
 
 def world_of(spec: ServiceSpec, agents: int = 3) -> Guarded:
     world = Guarded(spec, agents)
     world.settle(12)
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
     assert world.asked == []
     world.forget()
     return world
@@ -98,7 +98,7 @@ def test_a_step_waits_for_a_yes_and_the_instance_runs_meanwhile() -> None:
     assert [q.question["pod"] for q in world.asked] == ["db-1"], "each instance is asked about"
     world.tell(True)
     world.settle(8)
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
 
 
 def test_after_a_no_it_is_asked_again_ever_later() -> None:
@@ -149,7 +149,7 @@ def test_what_is_stopped_makes_answers_about_its_type_void() -> None:
     spec = guarded(3, max_unavailable=3)
     world = updating(spec)
     (question,) = world.asked
-    world.command(od.Verb.POD_RESTART, "db-2", force=True)
+    world.command(od.CommandVerb.POD_RESTART, "db-2", force=True)
     world.step(ev.DisruptionAnswered(question.id, "db", True))
     assert world.killed == ["db-2-node"], "that yes was given when db-2 still ran"
     world.settle(2)
@@ -219,8 +219,8 @@ def test_a_failure_is_mended_without_asking() -> None:
     assert world.asked == []
 
 
-@pytest.mark.parametrize("verb", [od.Verb.POD_RESTART, od.Verb.POD_REPLACE])
-def test_an_order_is_answered_once_the_check_has(verb: od.Verb) -> None:
+@pytest.mark.parametrize("verb", [od.CommandVerb.POD_RESTART, od.CommandVerb.POD_REPLACE])
+def test_an_order_is_answered_once_the_check_has(verb: od.CommandVerb) -> None:
     world = world_of(guarded())
     world.command(verb, "db-0")
     assert world.replies == []
@@ -239,7 +239,7 @@ def test_an_order_is_answered_once_the_check_has(verb: od.Verb) -> None:
 
 def test_a_pause_waits_for_a_yes_and_a_resume_for_nobody() -> None:
     world = world_of(guarded())
-    world.command(od.Verb.POD_PAUSE, "db-0")
+    world.command(od.CommandVerb.POD_PAUSE, "db-0")
     assert world.replies == []
     question = world.tell(False, "no quorum").question
     assert (question["action"], question["tasks"]) == ("pause", ["node"])
@@ -248,12 +248,12 @@ def test_a_pause_waits_for_a_yes_and_a_resume_for_nobody() -> None:
     assert "does not allow stopping it: no quorum. Nothing was changed" in refused.body["message"]
     assert world.core.ledger.paused == {}
     assert world.killed == []
-    world.command(od.Verb.POD_PAUSE, "db-0")
+    world.command(od.CommandVerb.POD_PAUSE, "db-0")
     world.tell(True)
     assert status_of(world.replies[-1]) == 200
     assert world.killed == ["db-0-node"]
     world.settle(4)
-    assert world.order(od.Verb.POD_RESUME, "db-0") == 200
+    assert world.order(od.CommandVerb.POD_RESUME, "db-0") == 200
     assert world.asked == []
 
 
@@ -261,7 +261,7 @@ def test_a_pause_waits_for_a_yes_and_a_resume_for_nobody() -> None:
 def test_a_second_pause_is_asked_about_only_when_the_first_has_stopped(stops: bool) -> None:
     world = world_of(guarded(3))
     for name in ("db-0", "db-1"):
-        world.step(command_for(od.Verb.POD_PAUSE, name, id=name))
+        world.step(command_for(od.CommandVerb.POD_PAUSE, name, id=name))
     world.tell(True)
     world.tell(True)
     world.step(ev.Tick(), after=1.0)
@@ -277,8 +277,8 @@ def test_a_second_pause_is_asked_about_only_when_the_first_has_stopped(stops: bo
 
 def test_a_pause_waits_for_the_former_tasks_of_a_replaced_instance() -> None:
     world = world_of(guarded(3), agents=4)
-    world.command(od.Verb.POD_REPLACE, "db-0", force=True)
-    world.command(od.Verb.POD_PAUSE, "db-1")
+    world.command(od.CommandVerb.POD_REPLACE, "db-0", force=True)
+    world.command(od.CommandVerb.POD_PAUSE, "db-1")
     assert (world.killed, world.asked) == (["db-0-node"], [])
     world.settle(3)
     assert world.tell(True).question["pod"] == "db-1"
@@ -287,9 +287,9 @@ def test_a_pause_waits_for_the_former_tasks_of_a_replaced_instance() -> None:
 def test_of_a_pause_all_are_asked_about_that_it_stops() -> None:
     spec = build(task("node"), task("proxy", essential=False), count=1, disruption_check=CHECK)
     world = world_of(spec)
-    world.command(od.Verb.POD_PAUSE, "db-0", tasks=("proxy",))
+    world.command(od.CommandVerb.POD_PAUSE, "db-0", tasks=("proxy",))
     assert world.tell(False, "no").question["tasks"] == ["proxy"]
-    world.command(od.Verb.POD_PAUSE, "db-0", tasks=("node",))
+    world.command(od.CommandVerb.POD_PAUSE, "db-0", tasks=("node",))
     assert world.tell(True).question["tasks"] == ["node", "proxy"]
     world.settle(6)
     assert sorted(world.killed) == ["db-0-node", "db-0-proxy"]
@@ -297,18 +297,18 @@ def test_of_a_pause_all_are_asked_about_that_it_stops() -> None:
 
 def test_a_pause_of_what_does_not_run_or_that_is_wrong_asks_nobody() -> None:
     world = world_of(guarded())
-    assert world.order(od.Verb.POD_PAUSE, "db-0", tasks=("nothing",)) == 404
-    assert world.order(od.Verb.POD_PAUSE, "db-0", force=True) == 200
+    assert world.order(od.CommandVerb.POD_PAUSE, "db-0", tasks=("nothing",)) == 404
+    assert world.order(od.CommandVerb.POD_PAUSE, "db-0", force=True) == 200
     assert world.killed == ["db-0-node"]
     world.behaviour["node"] = (TaskState.FAILED,)
     world.end("db-1-node")
-    assert world.order(od.Verb.POD_PAUSE, "db-1") == 200
+    assert world.order(od.CommandVerb.POD_PAUSE, "db-1") == 200
     assert world.asked == []
 
 
 def test_an_operator_who_insists_is_obeyed_at_once() -> None:
     world = world_of(guarded())
-    assert world.order(od.Verb.POD_RESTART, "db-0", force=True) == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-0", force=True) == 200
     assert world.asked == []
     assert world.killed == ["db-0-node"]
 
@@ -316,10 +316,10 @@ def test_an_operator_who_insists_is_obeyed_at_once() -> None:
 def test_whoever_insists_on_a_restart_overrules_the_step_that_waits() -> None:
     world = updating()
     world.tell(False, "not now")
-    assert world.order(od.Verb.POD_RESTART, "db-0", force=True) == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-0", force=True) == 200
     world.settle(4)
     assert world.names_launched() == ["db-0-node"]
-    assert list(world.steps().values()) == [Status.COMPLETE, Status.PENDING]
+    assert list(world.steps().values()) == [PlanStatus.COMPLETE, PlanStatus.PENDING]
 
 
 def test_whoever_insists_on_a_restart_overrules_the_end_that_waits() -> None:
@@ -327,7 +327,7 @@ def test_whoever_insists_on_a_restart_overrules_the_end_that_waits() -> None:
     world = world_of(spec)
     world.start(with_pod(spec, count=1))
     world.settle(2)
-    assert world.order(od.Verb.POD_RESTART, "db-1", force=True) == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-1", force=True) == 200
     world.settle(4)
     assert "db-1" not in world.core.ledger.pods
     assert world.launched == []
@@ -337,7 +337,7 @@ def test_an_order_about_what_does_not_run_needs_no_yes() -> None:
     world = world_of(guarded())
     world.behaviour["node"] = (TaskState.FAILED,)
     world.end("db-0-node")
-    assert world.order(od.Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(od.CommandVerb.POD_REPLACE, "db-0") == 200
     assert world.asked == []
 
 
@@ -384,7 +384,7 @@ def test_a_closed_host_waits_for_a_yes() -> None:
     world = world_of(guarded())
     agent = world.pod("db-0").reservation
     assert agent is not None
-    world.command(od.Verb.MAINTENANCE_START, agent.hostname)
+    world.command(od.CommandVerb.MAINTENANCE_START, agent.hostname)
     assert world.asked[0].question["action"] == "maintenance"
     assert world.killed == []
     world.tell(True)
@@ -418,7 +418,7 @@ def test_one_unreachable_is_replaced_by_policy_after_a_yes() -> None:
     world.settle(12, after=10.0)
     assert world.asked[0].question["action"] == "replace"
     world.tell(False, "wait for the rack")
-    verdict = world.core.view(world.now).verdicts["db-0"]
+    verdict = world.core.view(world.now).recovery_decisions["db-0"]
     assert "but its disruption check does not allow stopping it" in verdict.reason
     assert not is_replaced(world)
     world.until(lambda: bool(world.asked))
@@ -470,9 +470,9 @@ def test_a_plan_of_ones_own_asks_before_it_stops_something() -> None:
     again = plan("again", "node")
     spec = replace(guarded(1), plans=(again,))
     world = world_of(spec)
-    world.command(od.Verb.PLAN_START, "again")
+    world.command(od.CommandVerb.PLAN_START, "again")
     world.settle(2)
-    world.command(od.Verb.PLAN_RESTART, "again")
+    world.command(od.CommandVerb.PLAN_RESTART, "again")
     world.settle(2)
     assert world.asked[0].question["action"] == "restart"
     assert world.killed == []
@@ -488,7 +488,7 @@ def test_goals_that_end_are_launched_without_asking() -> None:
     world = Guarded(spec, 1)
     world.behaviour["once"] = (TaskState.RUNNING, TaskState.FINISHED)
     world.settle(10)
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
     assert world.asked == []
 
 

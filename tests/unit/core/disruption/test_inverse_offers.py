@@ -6,13 +6,13 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.disruption.cordon import HORIZON_SECONDS
 from holdfast.core.disruption.inverse_offers import WITHDRAWN_SECONDS
 from holdfast.core.records.maintenance import LEAD_SECONDS
-from holdfast.core.recovery.decision import Choice
+from holdfast.core.recovery.decision import RecoveryChoice
 from holdfast.core.recovery.failure import FailureCause
-from holdfast.core.recovery.proposal import proposal
+from holdfast.core.recovery.proposal import propose_commands
 from holdfast.mesos.messages import InverseOffer, Unavailability
 from holdfast.service.failure_model import DisasterSpec, ReplacementPolicy
 from tests.commands import status_of
@@ -92,19 +92,21 @@ def test_what_was_accepted_outlives_the_scheduler() -> None:
 def test_an_agent_about_to_go_counts_as_down_until_the_end_of_its_window() -> None:
     world = deployed()
     assert ask(world, 1, start=LEAD_SECONDS + 100.0) == ["inverse-1"]
-    assert world.order(od.Verb.POD_RESTART, "db-1") == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-1") == 200
     world.settle(8)
     world.step(ev.Tick(), after=100.0)
-    assert world.order(od.Verb.POD_RESTART, "db-1") == 409
+    assert world.order(od.CommandVerb.POD_RESTART, "db-1") == 409
     assert "db-0 is already down or stopping" in world.answer
     world.lose(3)
-    assert world.order(od.Verb.POD_RESTART, "db-0") == 409, "it is up yet, and another is down"
+    assert world.order(od.CommandVerb.POD_RESTART, "db-0") == 409, (
+        "it is up yet, and another is down"
+    )
     world.find(3)
-    assert world.order(od.Verb.POD_RESTART, "db-0") == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-0") == 200
     world.settle(8)
     world.step(ev.Tick(), after=2 * HOUR)
     assert not world.core.ledger.windows
-    assert world.order(od.Verb.POD_RESTART, "db-1") == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-1") == 200
 
 
 def test_a_window_that_nobody_asks_about_any_more_was_taken_back() -> None:
@@ -136,7 +138,7 @@ def test_a_window_that_is_over_counts_while_the_schedule_lists_it() -> None:
     assert ask(world, 1, 2, start=60.0) == []
     assert "The window of host-3 is over; it counts until" in world.decisions[-1]
     assert ask(world, 1, start=100 * HOUR) == [], "it has no end that anybody knows"
-    assert world.order(od.Verb.POD_RESTART, "db-0") == 409
+    assert world.order(od.CommandVerb.POD_RESTART, "db-0") == 409
     assert ask(world, 3, start=-HOUR, hours=0.5) == ["inverse-3"], "its own machine may go"
     world.step(ev.OffersReceived((offer(3, id_="o"),)))
     assert not world.core.ledger.windows
@@ -236,10 +238,10 @@ def left(world: World) -> list[str]:
 
 def test_no_policy_replaces_what_is_serviced_and_its_time_counts_from_the_end() -> None:
     world = in_window()
-    verdict = world.core.view(world.now).verdicts["db-0"]
-    assert (verdict.choice, verdict.cause) == (Choice.WAIT, FailureCause.SERVICED)
+    verdict = world.core.view(world.now).recovery_decisions["db-0"]
+    assert (verdict.choice, verdict.cause) == (RecoveryChoice.WAIT, FailureCause.SERVICED)
     assert "its agent host-1 is in maintenance until 1970-01-12 15:46 UTC" in verdict.reason
-    assert not proposal([verdict], None)
+    assert not propose_commands([verdict], None)
     end = 1_000_000.0 + 2 * HOUR
     while world.now < end - 60.0:
         world.round(60.0)
@@ -248,8 +250,8 @@ def test_no_policy_replaces_what_is_serviced_and_its_time_counts_from_the_end() 
     while world.now < end + 90.0:
         world.round(10.0)
     assert not left(world)
-    late = world.core.view(world.now).verdicts["db-0"]
-    assert (late.choice, late.deadline) == (Choice.REPLACE, end + 100.0)
+    late = world.core.view(world.now).recovery_decisions["db-0"]
+    assert (late.choice, late.deadline) == (RecoveryChoice.REPLACE, end + 100.0)
     assert late.cause is FailureCause.UNREACHABLE
     world.settle(3, after=10.0)
     assert left(world) == ["db-0"]
@@ -270,11 +272,13 @@ def test_a_window_taken_back_early_ends_the_service_then() -> None:
     world = in_window(hours=None)
     world.settle(30, after=600.0)
     assert not left(world)
-    assert "in maintenance for a while" in world.core.view(world.now).verdicts["db-0"].reason
+    assert (
+        "in maintenance for a while" in world.core.view(world.now).recovery_decisions["db-0"].reason
+    )
     # The agent is heard before its tasks are.
     world.step(ev.OffersReceived((offer(1, id_="o"),)))
     assert not left(world)
-    assert world.core.view(world.now).verdicts["db-0"].deadline == world.now + 100.0
+    assert world.core.view(world.now).recovery_decisions["db-0"].deadline == world.now + 100.0
 
 
 def test_a_no_in_the_window_does_not_take_it_back() -> None:
@@ -292,15 +296,15 @@ def test_what_is_serviced_is_no_disaster() -> None:
     world.lose(2)
     view = world.core.view(world.now)
     assert view.disaster is None
-    assert view.verdicts["db-1"].choice is Choice.WAIT
-    assert "db-0 must be running again first" in view.verdicts["db-1"].reason
+    assert view.recovery_decisions["db-1"].choice is RecoveryChoice.WAIT
+    assert "db-0 must be running again first" in view.recovery_decisions["db-1"].reason
 
 
 # -- orders ---------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("verb", [od.Verb.POD_RESTART, od.Verb.POD_REPLACE])
-def test_an_order_that_takes_down_too_many_is_refused_unless_forced(verb: od.Verb) -> None:
+@pytest.mark.parametrize("verb", [od.CommandVerb.POD_RESTART, od.CommandVerb.POD_REPLACE])
+def test_an_order_that_takes_down_too_many_is_refused_unless_forced(verb: od.CommandVerb) -> None:
     world = deployed(agents=5)
     world.lose(2)
     assert world.order(verb, "db-0") == 409

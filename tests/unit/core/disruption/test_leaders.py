@@ -14,10 +14,10 @@ from holdfast.api.context import Context
 from holdfast.api.routes.drain_order import order
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.framework.config import framework_of
-from holdfast.core.records.plan import Status
-from holdfast.core.roles.election import Answer
+from holdfast.core.records.plan import PlanStatus
+from holdfast.core.roles.election import RoleAnswer
 from holdfast.core.settings import CoreSettings
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.hosted import Hosted
@@ -69,9 +69,9 @@ class Led(World):
     def __init__(self, text=SVC_YML):
         self.leaders, self.commands, self.failure = ["db-0"], [], ""
         super().__init__(read(text), agents=3)
-        self.conduct = CoreSettings(renew_before=30 * DAY)
+        self.core_settings = CoreSettings(renew_before=30 * DAY)
         self.start(read(text), signed_by(OURS))
-        self.until(lambda: self.status() is Status.COMPLETE)
+        self.until(lambda: self.status() is PlanStatus.COMPLETE)
         self.settle(8).forget()
 
     def step(self, *events, after=0.0):
@@ -87,7 +87,7 @@ class Led(World):
             self.step(ev.SwitchoverEnded(command.id, "db", self.failure, "no standby"))
         tasks = ((name, task) for name, pod in self.core.ledger.pods.items() for task in pod.tasks)
         leads = {self.leaders[-1]: True} | dict.fromkeys(self.silent)
-        said = [Answer(name, task.id, leads.get(name, False), True) for name, task in tasks]
+        said = [RoleAnswer(name, task.id, leads.get(name, False), True) for name, task in tasks]
         self.step(*(ev.RoleAnswered("db", "primary", answer) for answer in said))
 
 
@@ -95,10 +95,10 @@ def test_a_renewal_changes_the_leader_once_although_its_certificate_is_due_first
     world = Led()
     world.now += 3600
     for name in ("db-1", "db-2"):
-        assert world.order(od.Verb.POD_RESTART, name) == 200
+        assert world.order(od.CommandVerb.POD_RESTART, name) == 200
         world.settle(8)
     world.forget()
-    world.now = world.task("db-0", "server").certified.ends - 30 * DAY
+    world.now = world.task("db-0", "server").certificates.ends - 30 * DAY
     world.settle(60)
     assert world.names_launched() == ["db-1-server", "db-2-server", "db-0-server"]
     assert world.leaders == ["db-0", "db-1"]
@@ -109,11 +109,11 @@ def test_a_leader_waits_for_a_new_follower_although_it_has_waited_before(silence
     world = Led(SVC_YML.replace("count: 3", "count: 2"))
     host, world.silent = world.pod("db-0").reservation.hostname, ["db-1"]
     for verb, target, seconds in (
-        (od.Verb.POD_RESTART, "db-1", 40),
-        (od.Verb.MAINTENANCE_START, host, 5),
-        (od.Verb.MAINTENANCE_END, host, 5),
-        (od.Verb.POD_RESTART, "db-1", 40),
-        (od.Verb.MAINTENANCE_START, host, silence),
+        (od.CommandVerb.POD_RESTART, "db-1", 40),
+        (od.CommandVerb.MAINTENANCE_START, host, 5),
+        (od.CommandVerb.MAINTENANCE_END, host, 5),
+        (od.CommandVerb.POD_RESTART, "db-1", 40),
+        (od.CommandVerb.MAINTENANCE_START, host, silence),
     ):
         assert world.order(verb, target) == 200
         world.settle(seconds)
@@ -131,9 +131,9 @@ def test_the_host_of_the_leader_is_serviced_last():
 
 def test_an_operator_stops_no_instance_during_a_switchover_without_force():
     world = Led()
-    assert world.order(od.Verb.SWITCHOVER, "primary", to="db-1") == 200
-    assert world.order(od.Verb.POD_RESTART, "db-1") == 409
-    assert world.order(od.Verb.POD_RESTART, "db-1", force=True) == 200
+    assert world.order(od.CommandVerb.SWITCHOVER, "primary", to="db-1") == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-1") == 409
+    assert world.order(od.CommandVerb.POD_RESTART, "db-1", force=True) == 200
 
 
 def test_a_switchover_is_refused_in_the_step_in_which_the_server_of_the_leader_ends():
@@ -141,7 +141,7 @@ def test_a_switchover_is_refused_in_the_step_in_which_the_server_of_the_leader_e
     world = Led(SVC_YML.replace("endpoints:", watch))
     agent = world.pod("db-0").reservation.agent_id
     ended = TaskStatus(world.task("db-0", "server").id, TaskState.FAILED, agent_id=agent, uuid="u")
-    order = command_for(od.Verb.SWITCHOVER, "primary", id="c")
+    order = command_for(od.CommandVerb.SWITCHOVER, "primary", id="c")
     world.step(ev.EchoWanted())  # or the order would wait for a later step
     effects = world.step(ev.StatusReceived(ended), order)
     (reply,) = (each for each in effects if isinstance(each, ef.Reply))
@@ -205,7 +205,7 @@ def test_a_rolling_restart_takes_one_at_a_time_and_the_leader_last(typed, served
         world.round()
         assert len(world.running()) >= 3
     assert world.names_launched() == ["db-1-server", "db-2-server", "db-0-server"]
-    assert (len(world.leaders), world.status()) == (2, Status.COMPLETE)
+    assert (len(world.leaders), world.status()) == (2, PlanStatus.COMPLETE)
 
 
 def test_availability_does_not_rely_on_a_member_that_stopped_answering(typed, served):
@@ -221,7 +221,7 @@ def test_availability_does_not_rely_on_a_member_that_stopped_answering(typed, se
     assert after(1, "db-1") == "degraded"
     assert "db-1 runs, but has not answered" in typed("status").output
     assert after(1) == "serving"
-    assert world.order(od.Verb.POD_RESTART, "db-1") == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-1") == 200
     assert after(15, "db-1") == "serving", "a new task has time for its first answer"
 
 
@@ -253,7 +253,7 @@ def test_the_command_tells_a_failure(typed):
     ],
 )
 def test_the_command_is_refused(typed, words, code, told):
-    assert typed.world.order(od.Verb.POD_PAUSE, "db-1") == 200
+    assert typed.world.order(od.CommandVerb.POD_PAUSE, "db-1") == 200
     typed.world.settle(8)
     result = typed("switchover", *words)
     assert (result.exit_code, typed.world.core.ledger.switchovers) == (code, ())
@@ -269,7 +269,7 @@ def test_the_preview_has_the_leader_last(typed, tmp_path):
 
 def test_an_update_in_the_midst_does_not_repeat_the_command():
     world = Led()
-    assert world.order(od.Verb.SWITCHOVER, "primary") == 200
+    assert world.order(od.CommandVerb.SWITCHOVER, "primary") == 200
     (command,), world.commands = world.commands, []
     other = replace(read(), web_url="http://db.example/")
     world.step(od.DefineService("u", Hosted("db", "", {}, {}), other))
@@ -282,16 +282,16 @@ def test_an_update_in_the_midst_does_not_repeat_the_command():
 
 def test_an_instance_can_take_the_lead_as_soon_as_its_move_has_ended():
     world = Led()
-    assert world.order(od.Verb.POD_MOVE, "db-1") == 200
-    assert world.order(od.Verb.SWITCHOVER, "primary", to="db-1") == 409
+    assert world.order(od.CommandVerb.POD_MOVE, "db-1") == 200
+    assert world.order(od.CommandVerb.SWITCHOVER, "primary", to="db-1") == 409
     assert "db-1 is about to stop for its move" in world.answer
     assert world.order(od.CancelMove.verb, "db-1") == 200
-    assert world.order(od.Verb.SWITCHOVER, "primary", to="db-1") == 200
+    assert world.order(od.CommandVerb.SWITCHOVER, "primary", to="db-1") == 200
 
 
 def test_the_owed_restart_of_a_leader_does_not_wait_for_a_follower_that_cannot_grow():
     more = "after-replace: [{restart: db}]\n    volume: {path: data, type: ROOT, size: 50}"
     world = Led(SVC_YML.replace("    tasks:", f"    {more}\n    tasks:"))
-    assert world.order(od.Verb.VOLUMES_GROW, "db-1", size=50_000) == 200
-    assert world.order(od.Verb.POD_REPLACE, "db-2") == 200
+    assert world.order(od.CommandVerb.VOLUMES_GROW, "db-1", size=50_000) == 200
+    assert world.order(od.CommandVerb.POD_REPLACE, "db-2") == 200
     assert world.settle(80).killed == ["db-2-server", "db-1-server", "db-0-server"]

@@ -5,10 +5,17 @@ from functools import cache
 
 import yaml
 
-from holdfast.core.drills.prospect import prospect
-from holdfast.core.orders import RunDrill
+from holdfast.core.drills.preview import preview_drill
+from holdfast.core.operator_commands import RunDrill
 from holdfast.core.records.drill_site import DrillSite
-from holdfast.core.records.drills import Check, DrillRun, Finding, Phase, Place, Writes
+from holdfast.core.records.drills import (
+    DrillCheck,
+    DrillExecutor,
+    DrillFinding,
+    DrillPhase,
+    DrillRun,
+    WriteRange,
+)
 from holdfast.core.roles.status import RoleStatus
 from holdfast.drills.playground import FAULTS
 from holdfast.service.load import loads
@@ -43,7 +50,7 @@ def deployed(**keys):
 def view_of(world, leader="db-1"):
     (view,) = world.scheduler.view(world.now).services.values()
     roles = {"primary": RoleStatus(leader)} if view.service.endpoints else {}
-    return replace(view, roles=roles, drill_site=SITE)
+    return replace(view, endpoint_roles=roles, drill_site=SITE)
 
 
 @cache
@@ -66,7 +73,7 @@ def moved(view, name, **place):
 
 def asked(view, name, *others, **order):
     views = {each.service.name: each for each in (view, *others)}
-    return prospect(views, view.service.name, RunDrill(name, **order))
+    return preview_drill(views, view.service.name, RunDrill(name, **order))
 
 
 def hit(found):
@@ -80,18 +87,20 @@ def kinds(found):
 def ran(number, name="kill-task", result="passed", target="", **more):
     """Return a run. Its `result` may also be "lost", "unread", "stuck", "stopped" or "running"."""
     check = {
-        "failed": Check.TOLD,
-        "lost": Check.DATA,
-        "unread": Check.DATA,
-        "stuck": Check.UNDONE,
+        "failed": DrillCheck.TOLD,
+        "lost": DrillCheck.DATA,
+        "unread": DrillCheck.DATA,
+        "stuck": DrillCheck.UNDONE,
     }.get(result)
     began = more.get("began", float(number))
     fields = {
         "began": began,
-        "targets": (Place(target, "host", "agent", "executor", ("task",)),) if target else (),
-        "phase": Phase.FAULT if result == "running" else Phase.ENDED,
-        "findings": (Finding(check, False, "it went badly", began),) if check else (),
-        "lost": (Writes(1_000_001, 1_000_002, 0.0, 1.0),) if result == "lost" else None,
+        "targets": (DrillExecutor(target, "host", "agent", "executor", ("task",)),)
+        if target
+        else (),
+        "phase": DrillPhase.FAULT if result == "running" else DrillPhase.ENDED,
+        "findings": (DrillFinding(check, False, "it went badly", began),) if check else (),
+        "lost": (WriteRange(1_000_001, 1_000_002, 0.0, 1.0),) if result == "lost" else None,
         "stopped": "by an operator" if result == "stopped" else "",
     }
     spec = DrillSpec(name, Fault.KILL_TASK, "db", 60, 600)

@@ -20,7 +20,7 @@ def hit(world):
 
 def counted(world):
     task = world.task("db-0", "server")
-    return task.failures, task.failed
+    return task.failure_count, task.last_failure
 
 
 def test_one_failure_is_taken_back_once_and_earlier_ones_stay():

@@ -6,7 +6,7 @@ import pytest
 
 from holdfast.core.drills.log import DrillLog
 from holdfast.core.effects import Write
-from holdfast.core.records.drills import DRILL_RUN, KEPT_RUNS, Phase, open_failures
+from holdfast.core.records.drills import DRILL_RUN_CODEC, KEPT_RUNS, DrillPhase, open_failures
 from tests.unit.core.drills.made_up import ran
 
 
@@ -70,14 +70,14 @@ def test_a_decision_is_stored_at_once_and_what_writers_report_each_second():
     log.put(replace(run, observed=10.2))
     assert not writes(log, 10.2)
     assert writes(log, 11.0)["drills/run1"]["observed"] == 10.2
-    log.put(replace(run, phase=Phase.UNDOING))
+    log.put(replace(run, phase=DrillPhase.UNDOING))
     assert writes(log, 11.1)["drills/run1"]["phase"] == "undoing"
     assert not writes(log, 20.0)
 
 
 def test_runs_are_loaded_in_order_and_a_damaged_one_is_named():
     runs = [ran(10, result="running"), ran(9, result="lost"), ran(2)]
-    stored = {f"drills/{run.id}": DRILL_RUN.to_json(run) for run in runs}
+    stored = {f"drills/{run.id}": DRILL_RUN_CODEC.to_json(run) for run in runs}
     log = DrillLog({**stored, "drills/bad": {"id": 1}, "pods/db-0": {}})
     assert log.runs == tuple(reversed(runs))
     (told,) = log.take_effects(0.0)

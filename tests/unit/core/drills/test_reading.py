@@ -5,18 +5,18 @@ from types import SimpleNamespace
 from holdfast.core.drills.context import DrillContext
 from holdfast.core.drills.probe import JobResult
 from holdfast.core.drills.reading import ReadBack
-from holdfast.core.records.drills import Check, Place, Writer, Writes
+from holdfast.core.records.drills import DrillCheck, DrillExecutor, ProbeWriter, WriteRange
 from tests.unit.core.drills.made_up import ran
 
 BASE = 1_000_000
-PLACE = Place("db-0", "host", "agent", "executor", ("task",))
+PLACE = DrillExecutor("db-0", "host", "agent", "executor", ("task",))
 
 
 def writers(last):
-    return (Writer(1, PLACE, (Writes(BASE + 1, BASE + last, 0.0, 1.0),)),)
+    return (ProbeWriter(1, PLACE, (WriteRange(BASE + 1, BASE + last, 0.0, 1.0),)),)
 
 
-def judged(reads, check=Check.DATA, late=0):
+def judged(reads, check=DrillCheck.DATA, late=0):
     """Ten writes are acknowledged, and `late` more during the first read. Each of the `reads` finds
     so many, or fails with that text; the last one repeats."""
     context = DrillContext("db", ran(1, result="running", writers=writers(10)), inherited=False)
@@ -57,5 +57,5 @@ def test_reads_that_fail_prove_neither_a_loss_nor_its_absence():
 
 
 def test_a_probe_that_prints_any_number_is_refused():
-    passed, text, _ = judged([5 * BASE], Check.PROBE)
+    passed, text, _ = judged([5 * BASE], DrillCheck.PROBE)
     assert (passed, text) == (False, "`read` prints 6000000, which this drill never wrote")

@@ -68,7 +68,7 @@ def test_an_unknown_time_zone_begins_no_drill():
 
 def scheduled(*runs, drills=("kill-task", "freeze-task")):
     view = healthy({"schedule": {"every": "1d", "drills": list(drills)}})
-    return replace(view, drills=runs)
+    return replace(view, drill_runs=runs)
 
 
 def next_of(view, now=MONDAY):
@@ -104,8 +104,8 @@ def test_none_begins_until_a_failure_is_dismissed():
 
 def test_a_schedule_is_late_a_week_after_its_time():
     view, late = scheduled(ran(1, began=MONDAY)), MONDAY + 86_400 + WEEK_SECONDS
-    assert list(of_drills(replace(view, at=late))) == []
-    (found,) = of_drills(replace(view, at=late + 1, drill_wait="it waits"))
+    assert list(of_drills(replace(view, taken_at=late))) == []
+    (found,) = of_drills(replace(view, taken_at=late + 1, drill_wait_reason="it waits"))
     assert (found.code, found.since, found.text.endswith(": it waits")) == (
         "drill-late",
         late,

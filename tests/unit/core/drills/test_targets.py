@@ -18,13 +18,13 @@ from tests.unit.core.drills.made_up import asked, deployed, healthy, hit, kinds,
 def test_a_drill_hits_a_follower_or_the_leader(name, target):
     found = asked(healthy(), name)
     assert (hit(found), found.obstacles) == ([target], ())
-    assert target in found.words
+    assert target in found.description
 
 
 def test_followers_take_turns():
-    view = replace(healthy(), drills=(ran(1, target="db-0"),))
+    view = replace(healthy(), drill_runs=(ran(1, target="db-0"),))
     assert hit(asked(view, "kill-task")) == ["db-2"]
-    view = replace(view, drills=(*view.drills, ran(2, target="db-2")))
+    view = replace(view, drill_runs=(*view.drill_runs, ran(2, target="db-2")))
     assert hit(asked(view, "kill-task")) == ["db-0"]
 
 
@@ -40,7 +40,7 @@ def test_no_follower_is_killed_as_the_leader():
 
 
 def test_an_unknown_leader_is_awaited():
-    found = asked(replace(healthy(), roles={"primary": RoleStatus(None)}), "kill-task")
+    found = asked(replace(healthy(), endpoint_roles={"primary": RoleStatus(None)}), "kill-task")
     assert (hit(found), set(kinds(found))) == ([], {"not-now"})
 
 

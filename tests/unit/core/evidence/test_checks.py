@@ -3,10 +3,10 @@
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.conditions.checks import of_checks, still_ready
-from holdfast.core.orders import Verb
-from holdfast.core.records.plan import Status
-from holdfast.core.tasks.cause import CHECKED
+from holdfast.core.conditions.checks import is_known_to_be_ready, of_checks
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.plan import PlanStatus
+from holdfast.core.tasks.cause import READINESS_CHECK_UPDATED
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast_executor.contract.report import HEALTH, READINESS, CheckState
 from tests.older_executors import executors_of
@@ -47,7 +47,7 @@ def service(cmd="serve", count=2, most=1):
 class Checks(World):
     def __init__(self, **parts):
         super().__init__(service(**parts), agents=2)
-        self.until(lambda: self.status() is Status.COMPLETE)
+        self.until(lambda: self.status() is PlanStatus.COMPLETE)
         self.forget()
 
     def fail(self, *tasks, kind=READINESS):
@@ -57,7 +57,12 @@ class Checks(World):
 
     def result(self, code, after=0.0, **fields):
         """The status of db-1 tells a result of its readiness check."""
-        fields = {"uuid": "u", "source": "SOURCE_EXECUTOR", "reason": CHECKED, **fields}
+        fields = {
+            "uuid": "u",
+            "source": "SOURCE_EXECUTOR",
+            "reason": READINESS_CHECK_UPDATED,
+            **fields,
+        }
         id_, message = self.task("db-1", "server").id, WHY if code and fields["uuid"] else ""
         status = TaskStatus(
             id_, TaskState.RUNNING, has_check=True, check_exit_code=code, message=message, **fields
@@ -73,7 +78,7 @@ class Checks(World):
         return [f"{each.severity} {each.code} {each.subject}" for each in self.conditions()]
 
     def are_ready(self):
-        return [still_ready(self.core.view(self.now), name) for name in ("db-0", "db-1")]
+        return [is_known_to_be_ready(self.core.view(self.now), name) for name in ("db-0", "db-1")]
 
 
 def test_a_failing_readiness_check_is_a_condition_and_restarts_nothing():
@@ -86,7 +91,7 @@ def test_a_failing_readiness_check_is_a_condition_and_restarts_nothing():
     (found,) = world.conditions()
     assert (found.since, found.text.endswith(WHY)) == (began, True)
     assert world.are_ready() == [True, False]
-    assert (world.killed, world.launched, world.status()) == ([], [], Status.COMPLETE)
+    assert (world.killed, world.launched, world.status()) == ([], [], PlanStatus.COMPLETE)
     world.fail()
     assert (world.told(), world.are_ready()) == ([], [True, True])
 
@@ -98,30 +103,30 @@ def test_a_check_of_a_task_that_is_not_essential_holds_nothing_back(kind, code):
     world = Checks()
     world.fail("db-1-side", kind=kind)
     assert (world.told(), world.are_ready()) == ([f"warning {code} db-1"], [True, True])
-    assert world.order(Verb.POD_RESTART, "db-0") == 200
+    assert world.order(CommandVerb.POD_RESTART, "db-0") == 200
 
 
 def test_the_primary_is_not_stopped_while_its_standby_is_not_ready():
     world = Checks()
     world.fail("db-1-server")
-    assert world.order(Verb.POD_RESTART, "db-0") == 409
+    assert world.order(CommandVerb.POD_RESTART, "db-0") == 409
     assert "db-1 is no longer ready (readiness-check), and db-0 would go down" in world.answer
-    assert world.order(Verb.POD_REPLACE, "db-0") == 409
+    assert world.order(CommandVerb.POD_REPLACE, "db-0") == 409
     world.start(service("changed"))
     world.settle(20)
     assert world.killed == []
     assert "db-1 is no longer ready" in world.plan().phases[0].steps[0].message
     world.fail()
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
 
 
 def test_the_instance_that_is_not_ready_may_restart_and_force_stops_any():
     world = Checks()
     world.fail("db-1-server")
-    assert world.order(Verb.POD_RESTART, "db-1") == 200
+    assert world.order(CommandVerb.POD_RESTART, "db-1") == 200
     world = Checks()
     world.fail("db-1-server")
-    assert world.order(Verb.POD_RESTART, "db-0", force=True) == 200
+    assert world.order(CommandVerb.POD_RESTART, "db-0", force=True) == 200
 
 
 def test_an_update_goes_on_one_by_one_if_the_check_passes_only_once():
@@ -130,18 +135,18 @@ def test_an_update_goes_on_one_by_one_if_the_check_passes_only_once():
     world.start(service("changed", count=3))
     for _ in range(300):
         world.round()
-        assert len(world.core.view(world.now).upkeep.down) <= 1
-        if world.status() is Status.COMPLETE:
+        assert len(world.core.view(world.now).maintenance.down) <= 1
+        if world.status() is PlanStatus.COMPLETE:
             break
-    assert (world.status(), len(world.killed)) == (Status.COMPLETE, 6)
+    assert (world.status(), len(world.killed)) == (PlanStatus.COMPLETE, 6)
 
 
 def test_an_update_uses_what_is_left_of_max_unavailable():
     world = Checks(count=4, most=2)
     world.fail("db-3-server")
-    assert world.order(Verb.POD_RESTART, "db-1") == 200
+    assert world.order(CommandVerb.POD_RESTART, "db-1") == 200
     world.start(service("changed", count=4, most=2))
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
 
 
 def test_a_new_scheduler_learns_it_from_mesos_before_the_first_report():
@@ -150,7 +155,7 @@ def test_a_new_scheduler_learns_it_from_mesos_before_the_first_report():
     world.start(service())
     assert world.told() == []
     assert world.result(1, uuid=None, source="SOURCE_MASTER") == ["warning readiness-lost db-1"]
-    assert world.order(Verb.POD_RESTART, "db-0") == 409
+    assert world.order(CommandVerb.POD_RESTART, "db-0") == 409
     assert world.conditions()[0].text.endswith("The next report tells why, and since when")
     fails = {READINESS: CheckState(failing_for=900.0, output=WHY)}
     world.step(ev.ChecksReported({world.task("db-1", "server").id: fails}))
@@ -181,27 +186,27 @@ def test_an_instance_that_misses_its_report_counts_as_down_until_the_next():
     world = Checks()
     fall_silent(world, "db-1")
     assert world.are_ready() == [True, False]
-    assert world.order(Verb.POD_RESTART, "db-0") == 409
+    assert world.order(CommandVerb.POD_RESTART, "db-0") == 409
     assert "db-1 may be down (no report from the agent), and db-0 would go down" in world.answer
     world.executors.silent.clear()
     world.step(after=60)
     assert world.are_ready() == [True, True]
-    assert world.order(Verb.POD_RESTART, "db-0") == 200
+    assert world.order(CommandVerb.POD_RESTART, "db-0") == 200
 
 
 @pytest.mark.parametrize("names", [["db-0"], ["db-0", "db-1"]])
 def test_an_instance_that_does_not_report_may_restart(names):
     world = Checks()
     fall_silent(world, *names)
-    assert world.order(Verb.POD_RESTART, "db-0") == 200
+    assert world.order(CommandVerb.POD_RESTART, "db-0") == 200
 
 
 def test_a_lost_report_does_not_give_up_the_last_instance_that_may_serve():
     world = Checks()
     world.fail("db-1-server")
     fall_silent(world, "db-0")
-    assert world.order(Verb.POD_RESTART, "db-0") == 409
-    assert world.order(Verb.POD_RESTART, "db-1") == 200
+    assert world.order(CommandVerb.POD_RESTART, "db-0") == 409
+    assert world.order(CommandVerb.POD_RESTART, "db-1") == 200
 
 
 def test_executors_of_earlier_releases_owe_no_report():
@@ -232,4 +237,8 @@ def test_the_evidence_of_a_task_ends_with_it():
     id_ = world.task("db-1", "server").id
     world.end("db-1-server")
     evidence = world.core.view(world.now).evidence
-    assert (id_ in evidence.checked, id_ in evidence.failing, world.told()) == (False, False, [])
+    assert (id_ in evidence.check_reports, id_ in evidence.failing_checks, world.told()) == (
+        False,
+        False,
+        [],
+    )

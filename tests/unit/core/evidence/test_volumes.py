@@ -4,8 +4,8 @@ import pytest
 
 from holdfast.core import events as ev
 from holdfast.core.conditions.volumes import of_volumes
-from holdfast.core.evidence.history import KEPT_SECONDS, History, Point
-from holdfast.core.records.plan import Status
+from holdfast.core.evidence.history import KEPT_SECONDS, UsageHistory, UsagePoint
+from holdfast.core.records.plan import PlanStatus
 from holdfast_executor.contract.volume_use import VolumeState, VolumeUse
 from tests.older_executors import executors_of
 from tests.unit.core.made_up_offers import service
@@ -17,7 +17,7 @@ class Volumes(World):
 
     def __init__(self, count=1):
         super().__init__(service(count=count), agents=count)
-        self.until(lambda: self.status() is Status.COMPLETE)
+        self.until(lambda: self.status() is PlanStatus.COMPLETE)
         self.id = self.volumes("db-0")[0].id
 
     def minutes(self, count, used=None, free=5000.0, **state):
@@ -174,10 +174,10 @@ def test_a_file_system_has_a_trend_of_its_own():
 
 
 def test_the_history_has_six_hours_in_less_than_a_kilobyte():
-    history = History()
+    history = UsageHistory()
     for minute in range(1000):
-        history = history.with_point(Point(60.0 * minute, minute, 0.0))
-    uses = list(history.uses())
+        history = history.with_point(UsagePoint(60.0 * minute, minute, 0.0))
+    uses = list(history.used_mb_over_time())
     assert uses[-1] == (60 * 999, 999)
     assert KEPT_SECONDS - 300 <= uses[-1][0] - uses[0][0] <= KEPT_SECONDS
     assert len(history.packed) < 1000
@@ -186,4 +186,4 @@ def test_the_history_has_six_hours_in_less_than_a_kilobyte():
 def test_the_view_has_the_history():
     world = Volumes()
     world.minutes(1, used=7.5)
-    assert world.core.view(world.now).use_history[world.id][-1] == (int(world.now), 7.5)
+    assert world.core.view(world.now).volume_use_history[world.id][-1] == (int(world.now), 7.5)

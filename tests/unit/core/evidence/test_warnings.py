@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 
 from holdfast.core import events as ev
-from holdfast.core.orders import Verb
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.engine.masked import without_secrets
 from holdfast.notify.alerts import is_unknown
 from holdfast.notify.subjects import Subject, SubjectKind
@@ -24,7 +24,7 @@ def test_an_instance_has_one_condition_with_all_warnings_and_stays_ready():
     (found,) = world.conditions()
     assert found.text == "db-1: server warns: it lags | it is paused | side warns: no room"
     assert (found.since, found.command) == (world.now - 40, "holdfast logs db-1 server")
-    assert world.order(Verb.POD_RESTART, "db-0") == 200
+    assert world.order(CommandVerb.POD_RESTART, "db-0") == 200
 
 
 def test_other_numbers_keep_the_begin_and_a_report_without_warnings_ends_it():
@@ -41,9 +41,9 @@ def test_a_warning_ends_with_its_task():
     world = Checks()
     world.executors.warnings[world.task("db-1", "server").id] = "it lags"
     warn(world, "server", readiness="it lags")
-    assert world.order(Verb.POD_RESTART, "db-1") == 200
+    assert world.order(CommandVerb.POD_RESTART, "db-1") == 200
     world.settle(5)
-    assert not world.core.view(world.now).evidence.warned
+    assert not world.core.view(world.now).evidence.check_warnings
 
 
 def test_a_new_scheduler_keeps_the_incident_until_a_report_tells_since_when():

@@ -4,9 +4,9 @@ from unittest.mock import patch
 
 import pytest
 
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.framework import guard
-from holdfast.core.framework.guard import cannot_be_hosted
+from holdfast.core.framework.guard import why_definition_refused
 from holdfast.core.records.load import open_ledger
 from tests.unit.core.framework.test_scheduler import MultiWorld
 from tests.unit.service.test_expansion import backups, hosted, spec, text
@@ -16,7 +16,9 @@ PHASES = {"phases": {"p": {"pod": "a"}}}
 
 def refusal(new, *stored):
     services = {each.name: open_ledger({}, each) for each in map(spec, stored)}
-    return cannot_be_hosted(spec(new).name, spec(new), services, ending=False)
+    return why_definition_refused(
+        spec(new).name, spec(new), services, framework_is_uninstalling=False
+    )
 
 
 def with_vip(name, prefix):

@@ -3,7 +3,7 @@
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework.inverse_offer_votes import InverseOfferVotes
-from holdfast.core.orders import Verb
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.mesos.messages import InverseOffer, Unavailability
 from tests.unit.core.framework.test_scheduler import MultiWorld
 
@@ -59,7 +59,7 @@ def test_one_service_that_cannot_spare_an_agent_keeps_it() -> None:
     world = MultiWorld("one", "two")
     world.until(lambda: world.well("one", "two"), 60)
     assert ask(world, "i1", 1) == [ef.AcceptInverse]
-    assert world.command(Verb.POD_RESTART, "node-1", "two") == 200
+    assert world.command(CommandVerb.POD_RESTART, "node-1", "two") == 200
     assert ask(world, "i2", 1) == [ef.DeclineInverse], "node-1 of two is down"
 
 
@@ -74,5 +74,5 @@ def test_an_answer_that_was_lost_is_given_again_by_all() -> None:
 def test_what_is_being_uninstalled_has_no_voice() -> None:
     world = MultiWorld("one", "two")
     world.until(lambda: world.well("one", "two"), 60)
-    assert world.command(Verb.UNINSTALL, "two", "two") == 200
+    assert world.command(CommandVerb.UNINSTALL, "two", "two") == 200
     assert ask(world, "i1", 1) == [ef.AcceptInverse]

@@ -8,17 +8,17 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.offer_discipline import OfferDiscipline
 from holdfast.core.framework.registration import LATE_SECONDS
 from holdfast.core.framework.scheduler import FrameworkScheduler
-from holdfast.core.framework.uninstall import uninstalls_many
-from holdfast.core.orders import Verb
+from holdfast.core.framework.uninstall import is_uninstalling_many_services
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.core.records.load import BadRecord, is_being_uninstalled
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.settings import CoreSettings
-from holdfast.core.shortage import Shortage, Signer, Stage
+from holdfast.core.shortage import RotationStage, Shortage, Signer
 from holdfast.core.tasks.status import CrashBackoff
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.hosted import HOSTED, Hosted
@@ -74,7 +74,7 @@ class MultiWorld(World):
         effects = self.step(od.DefineService("h", what, what.spec("ours")))
         return self._answered(effects)
 
-    def command(self, verb: Verb, target: str, service: str) -> int:
+    def command(self, verb: CommandVerb, target: str, service: str) -> int:
         return self._answered(self.step(command_for(verb, target, id="c", service=service)))
 
     def _answered(self, effects: list[ef.Effect]) -> int:
@@ -117,7 +117,9 @@ class MultiWorld(World):
 
     def well(self, *names: str) -> bool:
         views = self.multi.view(self.now).services
-        return all(plan.status is Status.COMPLETE for name in names for plan in views[name].plans)
+        return all(
+            plan.status is PlanStatus.COMPLETE for name in names for plan in views[name].plans
+        )
 
     def task_ids(self, service: str) -> set[str]:
         prefix = service.strip("/").replace("/", ".") + "__"
@@ -145,8 +147,8 @@ def test_each_service_is_deployed_under_its_own_role(two: MultiWorld) -> None:
     assert {"one:pods/node-0", "team__two:pods/node-0", "one:target"} <= paths
 
 
-@pytest.mark.parametrize("verb", [Verb.MAINTENANCE_START, Verb.MAINTENANCE_MOVE])
-def test_a_later_service_keeps_off_the_hosts_in_maintenance(verb: Verb) -> None:
+@pytest.mark.parametrize("verb", [CommandVerb.MAINTENANCE_START, CommandVerb.MAINTENANCE_MOVE])
+def test_a_later_service_keeps_off_the_hosts_in_maintenance(verb: CommandVerb) -> None:
     world = MultiWorld("one")
     *closed, free = (f"host-{agent.number}" for agent in world.agents.values())
     for host in closed:
@@ -157,7 +159,7 @@ def test_a_later_service_keeps_off_the_hosts_in_maintenance(verb: Verb) -> None:
     world.start()
     pods = world.settle(30).multi.view(world.now).services["later"].pods.values()
     assert [pod.reservation.hostname for pod in pods if pod.reservation] == [free]
-    assert world.command(Verb.MAINTENANCE_END, closed[0], "later") == 200
+    assert world.command(CommandVerb.MAINTENANCE_END, closed[0], "later") == 200
     world.until(lambda: world.well("later"))
 
 
@@ -205,7 +207,7 @@ def test_names_that_would_share_a_role_or_task_ids_are_refused(two: MultiWorld) 
 
 def test_a_removed_service_leaves_nothing_and_the_other_alone(two: MultiWorld) -> None:
     other = two.task_ids("/team/two")
-    assert two.command(Verb.UNINSTALL, "one", "one") == 200
+    assert two.command(CommandVerb.UNINSTALL, "one", "one") == 200
     assert two.host("one") == 409
     two.until(lambda: "one" not in two.multi.view(two.now).services)
     assert two.multi.roles == ("team__two-role",)
@@ -222,7 +224,7 @@ def test_a_removed_service_leaves_nothing_and_the_other_alone(two: MultiWorld) -
 
 
 def test_a_removal_that_was_cut_short_is_brought_to_its_end(two: MultiWorld) -> None:
-    two.command(Verb.UNINSTALL, "one", "one")
+    two.command(CommandVerb.UNINSTALL, "one", "one")
     two.store.commit([("one:definition", None), ("one:target", None)])
     two.start()
     assert set(two.multi.view(two.now).services) == {"/team/two"}
@@ -306,7 +308,7 @@ def test_a_task_given_up_with_its_service_is_killed_should_it_show_up(two: Multi
     (task_id, *_) = two.task_ids("one")
     two.agents["agent-1"].reachable = False
     two.step(ev.StatusReceived(TaskStatus(task_id, TaskState.UNREACHABLE, agent_id="agent-1")))
-    assert two.command(Verb.UNINSTALL, "one", "one") == 200
+    assert two.command(CommandVerb.UNINSTALL, "one", "one") == 200
     view = two.multi.view(two.now).services["one"]
     for held in {left.reservation.hostname for left in view.retired.values()}:
         phase = f"unreserve-resources-{held}"
@@ -321,7 +323,7 @@ def test_a_task_given_up_with_its_service_is_killed_should_it_show_up(two: Multi
 
 def test_no_service_frees_what_another_one_has(two: MultiWorld) -> None:
     """Not a task, a volume or a reservation, used or left behind; its own service may."""
-    assert two.command(Verb.POD_REPLACE, "node-1", "/team/two") == 200
+    assert two.command(CommandVerb.POD_REPLACE, "node-1", "/team/two") == 200
     two.until(lambda: two.well("one", "/team/two"))
     view = two.multi.view(two.now).services["/team/two"]
     (left,) = view.retired.values()
@@ -342,7 +344,9 @@ def test_no_service_frees_what_another_one_has(two: MultiWorld) -> None:
         assert "of the service /team/two. Nothing was changed" in two.answer
         assert not [e for e in effects if isinstance(e, ef.Kill)]
     assert two.store.load() == before
-    assert two.command(Verb.VOLUMES_DESTROY, left.reservation.volumes[0].id, "/team/two") == 200
+    assert (
+        two.command(CommandVerb.VOLUMES_DESTROY, left.reservation.volumes[0].id, "/team/two") == 200
+    )
     stranger = od.KillOrphan("stranger", agent="agent-1", id="c", service="one")
     killed = [e for e in two.step(stranger) if isinstance(e, ef.Kill)]
     assert killed == [ef.Kill("stranger", "agent-1")]
@@ -358,18 +362,18 @@ def test_offers_for_a_role_of_nobody_are_declined(two: MultiWorld) -> None:
 
 
 def test_a_command_for_a_service_that_is_not_there(two: MultiWorld) -> None:
-    assert two.command(Verb.POD_RESTART, "node-0", "three") == 404
+    assert two.command(CommandVerb.POD_RESTART, "node-0", "three") == 404
 
 
 def test_with_discipline_one_grows_after_the_other() -> None:
     world = MultiWorld("one", "two", limit=1)
-    assert world.multi.view(world.now).held == {"two"}
+    assert world.multi.view(world.now).waiting_to_deploy == {"two"}
     while not world.well("one"):
         assert not world.task_ids("two")
         world.round()
     world.start()
     world.until(lambda: world.well("one", "two"))
-    assert world.multi.view(world.now).held == frozenset()
+    assert world.multi.view(world.now).waiting_to_deploy == frozenset()
 
 
 def test_the_turn_is_kept_until_the_service_has_grown() -> None:
@@ -379,7 +383,7 @@ def test_the_turn_is_kept_until_the_service_has_grown() -> None:
     discipline = OfferDiscipline(services, 1, stored)
     discipline.step(out, subscribed=False)
     assert (discipline.waiting_services, out.writes) == ({"one", "three"}, {})
-    services["two"].ledger.set_deployed()
+    services["two"].ledger.mark_deployed()
     services.refresh(services["two"])
     discipline.step(out, subscribed=False)
     assert not discipline.must_wait("two")
@@ -396,34 +400,34 @@ def test_all_are_uninstalled_and_then_the_framework_is_torn_down(two: MultiWorld
     plan = two.multi.view(two.now).uninstall
     assert plan is not None
     assert [step.pod for step in plan.phases[0].steps] == ["/team/two", "one"]
-    assert plan.status is not Status.COMPLETE
+    assert plan.status is not PlanStatus.COMPLETE
     assert two.host("three") == 409
     two.until(lambda: two.torn_down > 0)
-    assert two.multi.deregisters
+    assert two.multi.is_deregistering
     assert not [r for agent in two.agents.values() for r in agent.reserved]
     assert not [id_ for agent in two.agents.values() for id_ in agent.tasks]
     plan = two.multi.view(two.now).uninstall
     assert plan is not None
-    assert plan.phases[0].status is Status.COMPLETE
+    assert plan.phases[0].status is PlanStatus.COMPLETE
     effects = two.step(ev.FrameworkRemoved())
     assert ef.Wipe() in effects
     plan = two.multi.view(two.now).uninstall
     assert plan is not None
-    assert plan.status is Status.COMPLETE
+    assert plan.status is PlanStatus.COMPLETE
     assert not [e for e in two.step(after=60.0) if not isinstance(e, ef.Log)]
 
 
 def test_an_uninstall_of_all_goes_on_after_a_crash_at_any_moment(two: MultiWorld) -> None:
     for _ in range(60):
         two.start(uninstall=True)
-        assert uninstalls_many(two.store.load())
+        assert is_uninstalling_many_services(two.store.load())
         if two.torn_down:
             break
         for _ in range(5):
             two.round(after=4.0)
     assert two.torn_down
     two.start(uninstall=True)
-    assert two.multi.deregisters, "what was torn down is known to be so"
+    assert two.multi.is_deregistering, "what was torn down is known to be so"
     assert ef.Wipe() in two.step(ev.FrameworkRemoved())
 
 
@@ -443,7 +447,7 @@ def test_without_records_all_is_uninstalled() -> None:
     assert not [e for e in effects if isinstance(e, ef.Write | ef.Teardown)]
     plan = multi.view(1.0).uninstall
     assert plan is not None
-    assert plan.status is Status.COMPLETE
+    assert plan.status is PlanStatus.COMPLETE
 
 
 def test_a_framework_that_mesos_never_knew_is_wiped_at_once() -> None:
@@ -460,7 +464,7 @@ def test_what_a_removed_service_holds_is_given_up_after_a_time(two: MultiWorld) 
     other = two.task_ids("/team/two")
     lost = next(a for a in two.agents.values() if any(i in a.tasks for i in two.task_ids("one")))
     lost.reachable = False
-    assert two.command(Verb.UNINSTALL, "one", "one") == 200
+    assert two.command(CommandVerb.UNINSTALL, "one", "one") == 200
     for _ in range(100):
         two.round(after=4.0)
     assert "one" in two.multi.view(two.now).services
@@ -481,7 +485,7 @@ def test_what_a_removed_service_holds_is_given_up_after_a_time(two: MultiWorld) 
 def test_without_a_time_nothing_is_given_up(two: MultiWorld) -> None:
     lost = next(a for a in two.agents.values() if any(i in a.tasks for i in two.task_ids("one")))
     lost.reachable = False
-    two.command(Verb.UNINSTALL, "one", "one")
+    two.command(CommandVerb.UNINSTALL, "one", "one")
     for _ in range(300):
         two.round(after=4.0)
     assert "one" in two.multi.view(two.now).services
@@ -493,7 +497,7 @@ def test_without_a_time_nothing_is_given_up(two: MultiWorld) -> None:
 def test_services_are_in_the_region_and_wait_as_they_are_told_to() -> None:
     backoff = CrashBackoff(first=7.0, factor=1.0, most=7.0, at_once=False)
     world = MultiWorld()
-    world.start(conduct=CoreSettings(backoff=backoff))
+    world.start(core_settings=CoreSettings(backoff=backoff))
     assert world.host("one") == 200
     world.until(lambda: world.well("one"))
     (task_id, *_) = world.task_ids("one")
@@ -517,7 +521,7 @@ def test_who_gives_a_service_a_backup_without_a_repository_is_told() -> None:
         ({"archive": ["two"]}, "Add one to its `services`"),
         ({"archive": ["one"]}, ""),
     ):
-        world.start(conduct=CoreSettings(repositories=repositories))
+        world.start(core_settings=CoreSettings(repositories=repositories))
         for _ in ("add", "update"):
             assert world._answered(world.step(od.DefineService("h", what, what.spec("o")))) == 200
             warning = world.answer.partition("Warning: ")[2]
@@ -554,7 +558,7 @@ def test_a_service_goes_on_whose_definition_is_no_longer_accepted(two: MultiWorl
 
 def test_the_authority_of_all_waits_for_all(two: MultiWorld) -> None:
     """The order goes to one service; what another one lacks is answered for it."""
-    old, new = Signer("old", 1e12, Stage.ALONE), Signer("new", 1e12, Stage.COMING)
+    old, new = Signer("old", 1e12, RotationStage.ALONE), Signer("new", 1e12, RotationStage.COMING)
     path, record = next(
         (path, record)
         for path, record in two.store.load().items()
@@ -564,7 +568,7 @@ def test_the_authority_of_all_waits_for_all(two: MultiWorld) -> None:
     two.store.commit([(path, record)])
     two.start()
     two.step(ev.ShortageChanged(Shortage(signer=new)))
-    assert two.command(Verb.AUTHORITY_ROTATE, "own", "one") == 409
+    assert two.command(CommandVerb.AUTHORITY_ROTATE, "own", "one") == 409
     assert "Restart node-0 of /team/two" in two.answer
     two.step(ev.ShortageChanged(Shortage(signer=old)))
-    assert two.command(Verb.AUTHORITY_ROTATE, "own", "one") == 200
+    assert two.command(CommandVerb.AUTHORITY_ROTATE, "own", "one") == 200

@@ -7,7 +7,7 @@ import pytest
 
 from holdfast.core.framework.record_deletion import RECORD_FOLDERS
 from holdfast.core.records import load
-from holdfast.core.records.drills import DRILLS
+from holdfast.core.records.drills import DRILLS_FOLDER
 from tests.unit.core.made_up_offers import service
 
 
@@ -22,4 +22,4 @@ def test_every_folder_that_may_have_records_is_deleted_with_the_service(
 
     monkeypatch.setattr(load, "read_folder", note)
     load.open_ledger({}, service())
-    assert sorted([*read, DRILLS.removesuffix("/"), "revisions"]) == sorted(RECORD_FOLDERS)
+    assert sorted([*read, DRILLS_FOLDER.removesuffix("/"), "revisions"]) == sorted(RECORD_FOLDERS)

@@ -7,7 +7,7 @@ from fastapi.testclient import TestClient
 
 from holdfast.api.routes.health import health
 from holdfast.core import effects as ef
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.framework import guard
 from holdfast.discovery.leader_watch import NO_LEADERS
 from holdfast.discovery.names import names_of
@@ -110,4 +110,4 @@ def test_a_stored_clash_in_dns_has_no_address():
 
 def test_a_stored_clash_of_virtual_addresses_is_found():
     world = stored(service("a.b", vip="x"), service("b", vip="x.a"))
-    assert list(views(world)["b"].clashes) == ["x.a.b.l4lb.thisdcos.directory"]
+    assert list(views(world)["b"].name_clashes) == ["x.a.b.l4lb.thisdcos.directory"]

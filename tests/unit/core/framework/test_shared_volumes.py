@@ -8,8 +8,8 @@ import pytest
 from holdfast.api.routes.definitions import _compared
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.orders import Verb
+from holdfast.core import operator_commands as od
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.core.tasks.reconciler import SILENT_SECONDS
 from holdfast.mesos.messages import AgentFeatures, TaskState, TaskStatus
 from holdfast.service.hosted import Hosted
@@ -69,7 +69,7 @@ def cut_off(world):
 
 def type_what_it_says(world):
     words = re.search("`holdfast (.*?)`", world.answer)[1].split()
-    verb, target, rest = Verb(" ".join(words[:2])), words[2], words[3:]
+    verb, target, rest = CommandVerb(" ".join(words[:2])), words[2], words[3:]
     world.step(after=SILENT_SECONDS)  # this master tells a new scheduler nothing of a lost agent
     if rest == ["--confirm", f"{target}:stopped"]:
         return world.order(verb, target, stopped=(target,), service="old")
@@ -79,7 +79,7 @@ def type_what_it_says(world):
 LEAVES = {
     "renamed": lambda world: define(world, "old", volume="other"),
     "count lowered": lambda world: define(world, "old", count=0),
-    "removed": lambda world: world.command(Verb.UNINSTALL, "old", "old"),
+    "removed": lambda world: world.command(CommandVerb.UNINSTALL, "old", "old"),
 }
 
 
@@ -126,7 +126,7 @@ def test_a_volume_is_refused_until_its_reachable_writer_has_stopped(how, monkeyp
 def test_a_retired_record_blocks_a_volume_that_its_service_still_names():
     world = running()
     world._kill = lambda _: None
-    assert world.order(Verb.POD_REPLACE, "node-0", service="old") == 200
+    assert world.order(CommandVerb.POD_REPLACE, "node-0", service="old") == 200
     cut_off(world)
     assert define(world, "new") == 409
     assert "the former node-0 of old may still write" in world.answer
@@ -137,7 +137,7 @@ def test_a_retired_record_blocks_a_volume_that_its_service_still_names():
 def test_a_volume_is_refused_while_recovery_could_start_its_former_writer_again():
     world = cut_off(running())
     assert define(world, "old", volume="other") == 200
-    assert world.order(Verb.POD_RESTART, "node-0", stopped=("node-0",), service="old") == 200
+    assert world.order(CommandVerb.POD_RESTART, "node-0", stopped=("node-0",), service="old") == 200
     assert define(world, "new") == 409
     assert "may start again" in world.answer
 

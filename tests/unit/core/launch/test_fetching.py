@@ -8,8 +8,8 @@ from holdfast.core.effects import ReadFetchError
 from holdfast.core.events import StatusReceived
 from holdfast.core.launch.fetching import handed_to_agent
 from holdfast.core.records.failures import FailureKind
-from holdfast.core.records.fetched import fetched_by_agent
-from holdfast.core.records.plan import Status
+from holdfast.core.records.fetched_files import fetched_by_agent
+from holdfast.core.records.plan import PlanStatus
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.parse import parse_labels
 from holdfast.mesos.status_signs import signs_of
@@ -92,7 +92,7 @@ def test_a_failure_before_the_last_launch_gives_the_agent_nothing():
     fail(world, *DB)
     pod, (spec,) = world.pod("db-0"), defined.pods
     assert handed_to_agent(pod, spec) == {OPEN}
-    later = replace(pod.task("side"), launched=pod.task("node").failed.at + 1)
+    later = replace(pod.task("side"), launched_at=pod.task("node").last_failure.at + 1)
     assert not handed_to_agent(pod.with_task(later), spec)
 
 
@@ -107,7 +107,7 @@ def test_a_corrected_checksum_reaches_the_instance_that_fails():
 def test_the_words_of_the_executor_are_the_cause():
     world = deployed(service(PROVEN))
     assert not [e for e in fail(world, causes.FETCH_FAILED) if isinstance(e, ReadFetchError)]
-    failed = world.task("db-0", "node").failed
+    failed = world.task("db-0", "node").last_failure
     assert (failed.kind, failed.text) == (FailureKind.FETCH, TOLD)
 
 
@@ -118,7 +118,7 @@ def test_a_checksum_restarts_nothing_and_applies_from_the_next_executor_on(relea
     before, launches = world.pod("db-0").executor, len(world.launched)
     world.start(service(PROVEN))
     world.settle(30)
-    assert (world.status(), len(world.launched)) == (Status.COMPLETE, launches)
+    assert (world.status(), len(world.launched)) == (PlanStatus.COMPLETE, launches)
     world.end("db-0-side")
     world.until(lambda: len(world.running()) == 2)
     assert world.pod("db-0").executor == before

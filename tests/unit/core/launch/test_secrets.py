@@ -4,9 +4,9 @@ from dataclasses import replace
 from typing import Any
 
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.launch.secrets import certificates, has_references, secrets, with_references
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.reservations import Reservation
 from holdfast.core.shortage import PodSecrets, Shortage
 from holdfast.mesos.messages import TaskState
@@ -31,7 +31,7 @@ from tests.unit.core.world import World
 
 SECRETS = (SecretSpec("s", "db/password", "PASSWORD", "etc/password"),)
 MISSING = ev.ShortageChanged(
-    Shortage({PodSecrets(SECRETS, image=False): "for secret db/password: it is nowhere"})
+    Shortage({PodSecrets(SECRETS, has_image=False): "for secret db/password: it is nowhere"})
 )
 FOUND = ev.ShortageChanged(Shortage())
 TLS = (TransportEncryptionSpec("n", EncryptionType.TLS),)
@@ -50,7 +50,7 @@ def test_a_launch_waits_for_its_secret() -> None:
     world.step(FOUND)
     world.settle()
     assert world.names_launched() == ["db-0-a"]
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
 
 
 def test_what_runs_is_not_stopped_for_a_missing_secret() -> None:
@@ -64,13 +64,13 @@ def test_what_runs_is_not_stopped_for_a_missing_secret() -> None:
     world.settle()
     assert world.names_launched() == ["db-0-a"]
     world.step(MISSING)
-    assert world.order(od.Verb.POD_RESTART, "db-0") == 409
+    assert world.order(od.CommandVerb.POD_RESTART, "db-0") == 409
     assert world.answer == (
         "db-0 was not stopped, because it could not start again: it waits for secret"
         " db/password: it is nowhere"
     )
     world.step(FOUND)
-    assert world.order(od.Verb.POD_RESTART, "db-0") == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-0") == 200
 
 
 def in_need(spec: ServiceSpec, agents: int = 2, **behaviour: tuple[TaskState, ...]) -> World:
@@ -82,7 +82,7 @@ def in_need(spec: ServiceSpec, agents: int = 2, **behaviour: tuple[TaskState, ..
 
 def test_what_serves_is_not_given_up_for_one_that_could_not_start() -> None:
     world = in_need(build(task("a", volumes=DATA)))
-    assert world.order(od.Verb.POD_REPLACE, "db-0", force=True) == 409
+    assert world.order(od.CommandVerb.POD_REPLACE, "db-0", force=True) == 409
     assert (
         "db-0 was not stopped, because it could not start again: it waits for secret"
         in world.answer
@@ -90,19 +90,19 @@ def test_what_serves_is_not_given_up_for_one_that_could_not_start() -> None:
     world.settle()
     assert (world.killed, world.core.ledger.retired) == ([], {})
     world.step(FOUND)
-    assert world.order(od.Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(od.CommandVerb.POD_REPLACE, "db-0") == 200
     world.settle()
     world.step(MISSING)
     (left,) = world.core.ledger.retired.values()
     (volume,) = left.reservation.volumes
-    assert world.order(od.Verb.VOLUMES_RESTORE, volume.id) == 409
+    assert world.order(od.CommandVerb.VOLUMES_RESTORE, volume.id) == 409
     assert "could not start again" in world.answer
 
 
 def test_what_is_down_may_be_replaced_and_waits() -> None:
     world = in_need(build(task("a", volumes=DATA)))
     world.end("db-0-a")
-    assert world.order(od.Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(od.CommandVerb.POD_REPLACE, "db-0") == 200
     world.settle()
     assert world.launched == []
     assert reason(world) == "it waits for secret db/password: it is nowhere"
@@ -117,7 +117,7 @@ def test_no_policy_gives_up_what_may_run_for_one_that_could_not_start() -> None:
     world.lose(1)
     world.settle(12, after=30.0)
     assert world.core.ledger.retired == {}
-    assert "it waits for secret" in world.core.view(world.now).verdicts["db-0"].reason
+    assert "it waits for secret" in world.core.view(world.now).recovery_decisions["db-0"].reason
     world.step(FOUND)
     world.settle(12, after=30.0)
     assert len(world.core.ledger.retired) == 1
@@ -156,9 +156,9 @@ def test_what_leaves_serves_until_it_can_run_its_last_steps() -> None:
 def test_only_tasks_with_certificates_wait_for_an_authority() -> None:
     spec = PodSpec("db", 1, (task("a", transport_encryption=TLS), task("b")))
     short = Shortage({}, "there is none")
-    assert short.of(spec, ["a", "b"]) == "it waits for a certificate: there is none"
-    assert short.of(spec, ["b"]) is None
-    assert Shortage().of(replace(spec, secrets=SECRETS), ["a"]) is None
+    assert short.why_tasks_wait(spec, ["a", "b"]) == "it waits for a certificate: there is none"
+    assert short.why_tasks_wait(spec, ["b"]) is None
+    assert Shortage().why_tasks_wait(replace(spec, secrets=SECRETS), ["a"]) is None
 
 
 def test_other_secrets_need_another_executor() -> None:
@@ -219,7 +219,7 @@ def test_a_launch_has_names_and_no_values() -> None:
     launch = TaskLaunch.decode(running.info["data"])
     assert [(s.path, s.content) for s in launch.secrets] == [("db/password", None)]
     assert [c.name for c in launch.certificates] == ["n"]
-    assert launch.certificates[0].expires == world.task("db-0", "a").launched + 365 * 86400
+    assert launch.certificates[0].expires == world.task("db-0", "a").launched_at + 365 * 86400
 
 
 HELD = Reservation("r", "agent", "host.example", "10.0.0.5", None, None, {}, 1.0, 32, (), ())

@@ -9,12 +9,12 @@ from holdfast.core.launch.executor_info import executor_info
 from holdfast.core.launch.inputs import Launch, LaunchSettings
 from holdfast.core.launch.task_info import discovery, task_infos
 from holdfast.core.placement.difference import Placement
-from holdfast.core.placement.evaluate import place
-from holdfast.core.placement.owner import Owner
+from holdfast.core.placement.evaluate import place_new_instance
+from holdfast.core.placement.owner import ReservationOwner
 from holdfast.core.placement.pool import AgentPool
-from holdfast.core.records.index import Peers
+from holdfast.core.records.index import PeerLocations
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.task_records import Certified, Task
+from holdfast.core.records.task_records import Task, TaskCertificates
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import running_part
 from holdfast.service.encode import pod_config_id
@@ -46,8 +46,14 @@ def infos(wanted: PodSpec = POD, known: tuple[Task, ...] = ()) -> list[dict[str,
     gpus = {"name": "gpus", "type": "SCALAR", "scalar": {"value": 2}}
     pool = AgentPool([offer(1, reserved=[gpus])])
     numbers = iter(range(100))
-    found = place(
-        Owner(spec, "fw"), wanted, "db-0", pool, Peers(), None, lambda: f"id{next(numbers)}"
+    found = place_new_instance(
+        ReservationOwner(spec, "fw"),
+        wanted,
+        "db-0",
+        pool,
+        PeerLocations(),
+        None,
+        lambda: f"id{next(numbers)}",
     )
     assert isinstance(found, Placement), found
     tasks = known or tuple(
@@ -55,11 +61,11 @@ def infos(wanted: PodSpec = POD, known: tuple[Task, ...] = ()) -> list[dict[str,
     )
     settings = LaunchSettings("http://s/e", "s", 8080, "0" * 64)
     executor = executor_info(
-        spec, wanted, found.reservation, 0, "executor", "fw", found.holding, settings
+        spec, wanted, found.reservation, 0, "executor", "fw", found.resources, settings
     )
     pod = Pod("db", 0, found.reservation, tasks, executor)
     identity = pod_config_id(running_part(wanted))
-    launch = Launch(spec, wanted, identity, pod, wanted.tasks, found.holding, "", {})
+    launch = Launch(spec, wanted, identity, pod, wanted.tasks, found.resources, "", {})
     return task_infos(launch, settings)
 
 
@@ -92,10 +98,16 @@ def test_labels_tell_what_only_the_records_know() -> None:
     assert node["pod_configuration"] == side["pod_configuration"] == more["pod_configuration"]
     assert node["pod_configuration"] != other["pod_configuration"]
     assert not {"done", "run", "paused", "certificate"} & node.keys()
-    ended = Task("side", "t-1", "config", TaskState.FINISHED, reached="config")
-    certified = Certified(2.5e9, "signer")
+    ended = Task("side", "t-1", "config", TaskState.FINISHED, goal_reached_under="config")
+    certified = TaskCertificates(2.5e9, "signer")
     again = Task(
-        "node", "t-2", "config", TaskState.STAGING, run="r", paused=True, certified=certified
+        "node",
+        "t-2",
+        "config",
+        TaskState.STAGING,
+        plan_run="r",
+        paused=True,
+        certificates=certified,
     )
     found = labels_of(infos(POD, (ended, again))[0])
     assert (found["done"], found["run"], found["paused"]) == ("side", "r", "true")

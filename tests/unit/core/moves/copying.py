@@ -1,7 +1,7 @@
 """Plays the two tasks of a move in the `World`."""
 
 from holdfast.core import events as ev
-from holdfast.core.orders import Verb
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.core.records.moves import MovePhase
 from holdfast.mesos.messages import TaskState
 from holdfast_executor.contract import transfer
@@ -16,7 +16,7 @@ def move_of(world, name="db-0"):
 
 def copying(world, name="db-0", **options):
     """Order the move, and go on until both of its tasks run."""
-    assert world.order(Verb.POD_MOVE, name, **options) == 200, world.answer
+    assert world.order(CommandVerb.POD_MOVE, name, **options) == 200, world.answer
 
     def both_run():
         return [task.state for task in move_of(world, name).tasks] == [TaskState.RUNNING] * 2

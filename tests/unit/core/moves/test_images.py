@@ -6,7 +6,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core.events import AgentInspected
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.mesos.messages import AgentFeatures
 from holdfast.secrets.delivery import Delivery
 from holdfast.secrets.store import SecretStore
@@ -31,7 +31,7 @@ def test_the_receiver_gets_the_image_and_its_login_but_no_other_secret(tmp_path,
     world.start(spec)
     world.round()
     world.step(*(AgentInspected(agent, ABLE) for agent in world.agents))
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     copying(world.settle())
 
     (tmp_path / "login").touch(0o600)

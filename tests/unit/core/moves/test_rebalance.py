@@ -5,10 +5,10 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.moves.rebalance import propose
+from holdfast.core.moves.rebalance import propose_moves
 from holdfast.core.records.maintenance import Cordon
 from holdfast.core.records.moves import Move, MovePhase
-from holdfast.core.view import Upkeep
+from holdfast.core.view import MaintenanceState
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.room import free_of
 from holdfast.service.model import Constraint, Operator
@@ -46,34 +46,37 @@ def placed(hosts, *rules):
 
 
 def moves(view, free):
-    return [(each.source, each.target) for each in propose(view, free).moves]
+    return [(each.source, each.target) for each in propose_moves(view, free).moves]
 
 
 def test_nothing_moves_while_the_rules_hold():
-    found = propose(placed("a1 a2 b1", BY_ZONE, UNIQUE), agents("a1 a2 a3 b1 b2"))
-    assert (found.moves, found.unmended) == ((), ())
+    found = propose_moves(placed("a1 a2 b1", BY_ZONE, UNIQUE), agents("a1 a2 a3 b1 b2"))
+    assert (found.moves, found.violated_rules) == ((), ())
 
 
 def test_a_new_zone_gets_its_share():
     view = placed("a1 a2 a3 b1 b2 b3", BY_ZONE, UNIQUE)
-    found = propose(view, agents("a1 a2 a3 b1 b2 b3 c1 c2"))
+    found = propose_moves(view, agents("a1 a2 a3 b1 b2 b3 c1 c2"))
     assert sorted((m.source[0], m.target[0]) for m in found.moves) == [("a", "c"), ("b", "c")]
     assert {m.target for m in found.moves} == {"c1", "c2"}
-    assert ({m.mends for m in found.moves}, found.unmended) == ({(str(BY_ZONE),)}, ())
+    assert ({m.improved_rules for m in found.moves}, found.violated_rules) == (
+        {(str(BY_ZONE),)},
+        (),
+    )
 
 
 def test_spread_is_mended_as_far_as_possible_and_is_never_left_broken():
     spread = Constraint("@zone", Operator.SPREAD)
-    found = propose(placed("a1 a2 a3 a4", UNIQUE, spread), agents("a1 a2 a3 a4 b1"))
-    assert ([move.target for move in found.moves], found.unmended) == (["b1"], ())
+    found = propose_moves(placed("a1 a2 a3 a4", UNIQUE, spread), agents("a1 a2 a3 a4 b1"))
+    assert ([move.target for move in found.moves], found.violated_rules) == (["b1"], ())
     racks = Constraint("rack", Operator.SPREAD)
-    found = propose(placed("a1 a2", UNIQUE, racks), agents("a1 a2 b1"))
-    assert (found.moves, found.unmended) == ((), ())
+    found = propose_moves(placed("a1 a2", UNIQUE, racks), agents("a1 a2 b1"))
+    assert (found.moves, found.violated_rules) == ((), ())
 
 
 def test_one_move_mends_two_rules_if_it_can():
-    (move,) = propose(placed("a1 a1 a2 b1", UNIQUE, BY_ZONE), agents("a1 a2 a3 b1 b2")).moves
-    assert (move.source, move.target, len(move.mends)) == ("a1", "b2", 2)
+    (move,) = propose_moves(placed("a1 a1 a2 b1", UNIQUE, BY_ZONE), agents("a1 a2 a3 b1 b2")).moves
+    assert (move.source, move.target, len(move.improved_rules)) == ("a1", "b2", 2)
 
 
 def test_a_changed_rule_moves_those_that_break_it():
@@ -83,33 +86,37 @@ def test_a_changed_rule_moves_those_that_break_it():
 
 def test_each_move_has_only_the_room_that_the_earlier_ones_leave():
     view = placed("a1 a2 a3 a4", BY_ZONE)
-    found = propose(view, agents("a1 a2 a3 a4") + agents("b1", disk=600))
+    found = propose_moves(view, agents("a1 a2 a3 a4") + agents("b1", disk=600))
     assert [each.target for each in found.moves] == ["b1"]
-    (left,) = found.unmended
+    (left,) = found.violated_rules
     assert "a has 3, b has 1" in left.why
     assert "does not fit b1 (disk: needs 512" in left.why
 
 
 def test_hosts_in_maintenance_and_other_regions_count_for_nothing():
     view = placed("a1 a2", BY_ZONE)
-    view = replace(view, upkeep=Upkeep({"b1": Cordon("b1", NOW)}))
-    found = propose(view, agents("a1 a2 b1") + agents("c1", region="there"))
-    assert (found.moves, found.unmended) == ((), ())
+    view = replace(view, maintenance=MaintenanceState({"b1": Cordon("b1", NOW)}))
+    found = propose_moves(view, agents("a1 a2 b1") + agents("c1", region="there"))
+    assert (found.moves, found.violated_rules) == ((), ())
 
 
 def test_an_unreachable_instance_is_named_and_stays():
     view = placed("a1", Constraint("@zone", Operator.IS, "b"))
     lost = replace(view.pods["etcd-0"], tasks=(task(TaskState.UNREACHABLE),))
-    found = propose(replace(view, pods={"etcd-0": lost}), agents("b1"))
+    found = propose_moves(replace(view, pods={"etcd-0": lost}), agents("b1"))
     assert not found.moves
-    assert "etcd-0 cannot move: agent a1, which has its data, is unre" in found.unmended[0].why
+    assert (
+        "etcd-0 cannot move: agent a1, which has its data, is unre" in found.violated_rules[0].why
+    )
 
 
 def test_nothing_is_proposed_beside_a_running_move():
     running = Move("m", "etcd-0", MovePhase.WAITING, NOW, NOW, "resource-v0", "a1")
-    found = propose(replace(placed("a1 a1", UNIQUE), moves={"etcd-0": running}), agents("a1 a2"))
+    found = propose_moves(
+        replace(placed("a1 a1", UNIQUE), moves={"etcd-0": running}), agents("a1 a2")
+    )
     assert not found.moves
-    assert "etcd-0 is moving" in found.unmended[0].why
+    assert "etcd-0 is moving" in found.violated_rules[0].why
 
 
 @pytest.mark.slow

@@ -7,10 +7,10 @@ import pytest
 from holdfast.core.events import VolumesMeasured
 from holdfast.core.moves.switch import give_up_target
 from holdfast.core.moves.target import target_spec
-from holdfast.core.orders import Verb
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.moves import MovePhase
-from holdfast.core.records.plan import Status
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.volumes.in_the_way import how_to_make_room
 from holdfast.releases import REQUIRES
 from holdfast.service.model import AfterReplaceSpec, HookSpec, HooksSpec, VolumeKind, VolumeSpec
@@ -32,7 +32,7 @@ def with_volume(spec, volume):
 
 def deployed(spec, agents=3):
     world = World(spec, agents)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     return world.settle()
 
 
@@ -45,7 +45,7 @@ def test_the_instance_keeps_its_ports_and_its_source_is_retired():
     (left,) = world.core.ledger.retired.values()
     assert left.reason.code is CauseCode.MOVED
     assert unstamped(left.reservation.volumes) == unstamped(before.volumes)
-    assert not world.core.ledger.intents
+    assert not world.core.ledger.destroy_intents
     assert world.running() == {"db-0-node"}
 
 
@@ -58,12 +58,12 @@ def test_the_hook_runs_once_the_address_has_changed_also_on_the_way_back():
     assert world.launch_of("db-0-node").hook.name == "move"
     assert world.environment("db-0-node")["MOVED_FROM_IP"] == first.ip
 
-    assert world.order(Verb.POD_RESTART, "db-0") == 200
+    assert world.order(CommandVerb.POD_RESTART, "db-0") == 200
     world.settle()
     assert world.launch_of("db-0-node").hook is None
     assert "MOVED_FROM_IP" not in world.environment("db-0-node")
 
-    world.step(command_for(Verb.VOLUMES_RESTORE, first.volumes[0].id, id="back"))
+    world.step(command_for(CommandVerb.VOLUMES_RESTORE, first.volumes[0].id, id="back"))
     world.until(lambda: "back" in world.replied)
     assert f"gives up all that db-0 has written on {second.hostname} since" in str(
         world.replied["back"].body["message"]
@@ -80,7 +80,7 @@ def test_after_replace_restarts_the_others_when_it_serves_again():
     copying(world)
     finish(world)
     assert move_of(world).phase is MovePhase.SWITCHED
-    assert world.pod("db-1").restart is None
+    assert world.pod("db-1").pending_restart is None
     world.settle(rounds=30)
     assert world.pod("db-1").tasks[0].id != other
     assert world.running() == {"db-0-node", "db-1-node"}
@@ -89,12 +89,12 @@ def test_after_replace_restarts_the_others_when_it_serves_again():
 def test_the_target_has_the_size_that_found_no_room():
     world = deployed(service(1))
     world.agent_of("db-0-node").free_disk = 0
-    assert world.order(Verb.VOLUMES_GROW, "db-0", size=500) == 200
+    assert world.order(CommandVerb.VOLUMES_GROW, "db-0", size=500) == 200
     world.settle()
     assert world.volumes("db-0")[0].size_mb == 100
     moved(world)
     assert world.volumes("db-0")[0].size_mb == 500
-    assert world.pod("db-0").restart is None
+    assert world.pod("db-0").pending_restart is None
 
 
 @pytest.mark.parametrize(
@@ -110,15 +110,15 @@ def test_another_disk_in_svc_yml_changes_nothing_until_a_move(asked, reserved):
     before = world.pod("db-0")
     world.start(with_volume(service(1), asked))
     world.settle(rounds=30)
-    assert (world.errors, world.status()) == ([], Status.COMPLETE)
+    assert (world.errors, world.status()) == ([], PlanStatus.COMPLETE)
     assert world.pod("db-0").tasks[0].id == before.tasks[0].id
 
-    assert world.order(Verb.POD_RESTART, "db-0") == 200
+    assert world.order(CommandVerb.POD_RESTART, "db-0") == 200
     world.settle()
     assert world.running() == {"db-0-node"}
     assert world.volumes("db-0") == unstamped(before.reservation.volumes)
     assert target_spec(
-        world.core.ledger, world.core.ledger.observed.used, world.pod("db-0")
+        world.core.ledger, world.core.ledger.observed.volume_use, world.pod("db-0")
     ).volumes == (reserved,)
 
 
@@ -138,7 +138,7 @@ def test_the_target_has_room_for_data_that_has_outgrown_its_volume(kind, used, s
     world.settle()
     world.step(VolumesMeasured({world.volumes("db-0")[0].id: VolumeUse(used, 1000, 500)}))
     (volume,) = target_spec(
-        world.core.ledger, world.core.ledger.observed.used, world.pod("db-0")
+        world.core.ledger, world.core.ledger.observed.volume_use, world.pod("db-0")
     ).volumes
     assert (volume.kind, volume.size_mb) == (kind, pytest.approx(size, abs=1))
 
@@ -148,7 +148,7 @@ def test_a_retired_source_shows_what_was_copied_and_not_an_earlier_count():
     (volume,) = world.volumes("db-0")
     world.step(VolumesMeasured({volume.id: VolumeUse(0, 1000, 500)}))
     moved(world)
-    assert world.core.ledger.observed.used[volume.id].used == PROOF.size / 1024**2
+    assert world.core.ledger.observed.volume_use[volume.id].used == PROOF.size / 1024**2
 
 
 def test_a_target_with_other_files_is_kept_and_says_so():
@@ -158,7 +158,7 @@ def test_a_target_with_other_files_is_kept_and_says_so():
     ledger = world.core.ledger
     give_up_target(ledger, move_of(world), lambda: "kept", world.now)
     (left,) = ledger.retired.values()
-    assert (left.reason.code, dict(ledger.intents)) == (CauseCode.HALF_COPY, {})
+    assert (left.reason.code, dict(ledger.destroy_intents)) == (CauseCode.HALF_COPY, {})
     assert "OTHER files" in left.reason.text
 
     full = {left.reservation.hostname: "disk: needs 100"}
@@ -175,7 +175,7 @@ def test_a_move_that_finds_no_room_names_the_retired_volume_that_takes_it():
     moved(world)
     for agent in world.agents.values():
         agent.free_disk = 0.0
-    assert world.order(Verb.POD_MOVE, "db-0") == 200
+    assert world.order(CommandVerb.POD_MOVE, "db-0") == 200
     world.until(lambda: move_of(world).phase is MovePhase.FAILED)
     assert f"`holdfast volumes destroy {first.id}`" in move_of(world).message
     assert "restore" not in move_of(world).message
@@ -189,7 +189,7 @@ def test_nothing_is_launched_on_a_source_whose_disk_is_full():
     host = world.pod("db-0").reservation.hostname
     world.executors.due = lambda *_: ()
     measured(free=1)
-    assert world.order(Verb.MAINTENANCE_MOVE, host) == 200
+    assert world.order(CommandVerb.MAINTENANCE_MOVE, host) == 200
     world.settle()
     assert world.running() == {"db-0-node"}
     assert "Free some MB" in world.core.view(world.now).move_waits["db-0"].text
@@ -207,6 +207,6 @@ def test_no_record_requires_moves_when_nothing_of_the_move_is_left():
     source = world.volumes("db-0")[0].id
     moved(world)
     assert requiring() == {"moves", "retired"}
-    assert world.order(Verb.VOLUMES_DESTROY, source) == 200
+    assert world.order(CommandVerb.VOLUMES_DESTROY, source) == 200
     world.settle(after=400)
     assert not requiring()

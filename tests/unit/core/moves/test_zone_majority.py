@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.instances.replace import BY_ORDER
+from holdfast.core.instances.replace import REPLACED_BY_OPERATOR
 from holdfast.core.moves.zone_majority import zone_warnings
 from holdfast.core.records.pods import Retired
 from holdfast.service.model import Constraint, Operator
@@ -30,7 +30,9 @@ def test_the_warning_names_rebalance_which_proposes_the_move():
 def test_a_returned_agent_is_a_target_before_its_old_reservation_is_released():
     old = placed("b1").pods["etcd-0"]
     old = replace(old, reservation=replace(old.reservation, cpus=8))
-    view = replace(quorum("a1 a2 c1", SPREAD), retired={"old": Retired("old", old, BY_ORDER, 0.0)})
+    view = replace(
+        quorum("a1 a2 c1", SPREAD), retired={"old": Retired("old", old, REPLACED_BY_OPERATOR, 0.0)}
+    )
     *others, back = agents("a1 a2 c1 b1")
     free = [*others, replace(back, resources=[e for e in back.resources if e.name != "cpus"])]
     assert moves(view, free) == []

@@ -6,7 +6,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.offers import agent_features
 from holdfast.mesos.messages import AgentFeatures
 from holdfast.service.model import HostVolumeSpec, NetworkSpec, SeccompSpec, ServiceSpec
@@ -90,7 +90,7 @@ def test_what_runs_is_not_stopped_for_what_its_agent_cannot_do() -> None:
         "it keeps running unchanged: agent host-1 cannot: seccomp (start it with"
         " --isolation=...,linux/seccomp)"
     )
-    world.settle(3, after=agent_features.AGAIN_SECONDS)
+    world.settle(3, after=agent_features.RETRY_SECONDS)
     tell(world, ABLE)
     world.settle(6)
     assert world.killed == world.names_launched() == ["db-0-node"]
@@ -100,7 +100,7 @@ def test_an_agent_that_could_not_is_asked_again_after_a_while() -> None:
     world = World(confined())
     offered(world)
     tell(world, UNABLE)
-    assert questions(offered(world, after=agent_features.AGAIN_SECONDS)) == []
+    assert questions(offered(world, after=agent_features.RETRY_SECONDS)) == []
     assert questions(offered(world)) != []
     tell(world, ABLE)
     offered(world)
@@ -113,9 +113,9 @@ def test_an_agent_that_did_not_answer_is_asked_again_after_a_while() -> None:
     tell(world, None, "its API does not answer")
     assert questions(offered(world)) == []
     assert why(world) == "agent: it is not known what the agent supports: its API does not answer"
-    assert questions(offered(world, after=agent_features.AGAIN_SECONDS)) != []
+    assert questions(offered(world, after=agent_features.RETRY_SECONDS)) != []
     # This time nothing is heard of the question at all.
-    assert questions(offered(world, after=agent_features.PATIENCE_SECONDS + 1)) != []
+    assert questions(offered(world, after=agent_features.ANSWER_TIMEOUT_SECONDS + 1)) != []
 
 
 def test_an_agent_that_was_gone_is_asked_again() -> None:
@@ -141,7 +141,7 @@ def test_an_answer_of_an_agent_not_asked_is_dropped() -> None:
 
 
 def test_what_is_known_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(agent_features, "MOST_AGENTS", 1)
+    monkeypatch.setattr(agent_features, "MAX_AGENTS", 1)
     world = World(confined(), agents=2)
     offered(world)
     offered(world, 2)
@@ -180,8 +180,8 @@ def test_an_address_of_its_own_is_kept_and_told_to_peers() -> None:
     world.settle()
     assert world.task("db-0", "node").ip == "9.0.0.7"
     assert world.environment("db-1-node")["POD_PEERS"] == "db-0=9.0.0.7"
-    world.order(od.Verb.POD_REPLACE, "db-0")
-    replaced = world.pod("db-0").replaced
+    world.order(od.CommandVerb.POD_REPLACE, "db-0")
+    replaced = world.pod("db-0").predecessor
     assert replaced is not None
     assert replaced.ip == "9.0.0.7"
 
@@ -200,4 +200,6 @@ def test_isolators_that_mesos_adds_need_not_be_in_the_flag(flag, lacking):
     volumes = (HostVolumeSpec("logs", "/var/log", "logs"),)
     pod = replace(service().pods[0], image="db", networks=(NetworkSpec("n"),), host_volumes=volumes)
     agent = replace(ABLE, isolation=frozenset(flag.split(",")), image_providers={"docker"})
-    assert [need.what for need in agent_features.needs(pod) if not need.met(agent)] == lacking
+    assert [
+        need.feature_name for need in agent_features.agent_needs(pod) if not need.is_met_by(agent)
+    ] == lacking

@@ -20,7 +20,7 @@ def test_each_role_has_its_offers_in_their_order():
     batch = offers.batches[first.role]
     assert batch.by_id == {first.id: first, last.id: last}
     assert batch.hostnames == {first.agent_id: first.hostname, last.agent_id: last.hostname}
-    assert batch.reserved == {last.id: last}
+    assert batch.with_reservations == {last.id: last}
 
 
 def test_a_step_answers_what_the_listener_has_sorted_without_sorting_it_again():

@@ -6,11 +6,11 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.offers.headroom import AGAIN_SECONDS, VALID_SECONDS
-from holdfast.core.placement.evaluate import lacking
+from holdfast.core.offers.headroom import RETRY_SECONDS, VALID_SECONDS
+from holdfast.core.placement.evaluate import take_room_to_grow
 from holdfast.core.placement.owner import ExecutorShare
-from holdfast.core.placement.pool import Free
-from holdfast.core.records.plan import Status
+from holdfast.core.placement.pool import FreeResources
+from holdfast.core.records.plan import PlanStatus
 from holdfast.service.model import PortSpec, VolumeSpec
 from tests.unit.core.test_plan_engine import DATA, build, changed, deployed, task
 from tests.unit.core.world import World
@@ -69,7 +69,7 @@ def test_once_there_is_room_it_is_resized_once_on_its_volumes() -> None:
     assert cpus(world) == pytest.approx(4.1)
     assert after.agent_id == before.agent_id
     assert unstamped(after.volumes) == unstamped(before.volumes)
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
     assert world.core.suppressed
 
 
@@ -107,11 +107,11 @@ def test_room_that_is_gone_after_the_stop_lets_it_start_as_it_was() -> None:
     world.free_cpus = 8.0
     world.settle(10)
     assert world.killed == [], "it is not stopped again at once"
-    world.settle(8, after=AGAIN_SECONDS / 6)
+    world.settle(8, after=RETRY_SECONDS / 6)
     world.settle(5)
     assert world.killed == ["db-0-node"]
     assert cpus(world) == pytest.approx(4.1)
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
 
 
 def test_one_that_fails_while_it_waits_starts_as_it_was() -> None:
@@ -131,20 +131,20 @@ def test_one_that_fails_while_there_is_room_starts_as_it_is_to_be() -> None:
     world.free_cpus = 8.0
     world.settle(8)
     assert cpus(world) == pytest.approx(4.1)
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
 
 
 def test_room_that_was_offered_long_ago_does_not_count() -> None:
     world = waiting(4.0)
     rooms, pod = world.core._parts.headroom, world.pod("db-0")
     spec = LARGER.pods[0]
-    assert rooms.refusal(pod, spec, world.now) is not None
+    assert rooms.reason_to_keep_running(pod, spec, world.now) is not None
     effects = world.core.step(
         [ev.OffersReceived((world.agents["agent-1"].offer("0/agent-1", 4.0),))], world.now
     )
     assert not [e for e in effects if isinstance(e, ef.Kill)]
-    assert rooms.refusal(pod, spec, world.now + VALID_SECONDS) is None
-    assert rooms.refusal(pod, spec, world.now + VALID_SECONDS + 1) is not None
+    assert rooms.reason_to_keep_running(pod, spec, world.now + VALID_SECONDS) is None
+    assert rooms.reason_to_keep_running(pod, spec, world.now + VALID_SECONDS + 1) is not None
 
 
 def test_the_former_definition_ends_the_wait() -> None:
@@ -154,12 +154,14 @@ def test_the_former_definition_ends_the_wait() -> None:
     world.settle(12)
     assert world.running() == {"db-0-node"}
     assert (world.killed, world.launched) == ([], [])
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
     assert world.core.suppressed
 
 
-def free(cpus: float = 0, mem: float = 0, disk: float = 0, ports: tuple[int, int] = (1, 0)) -> Free:
-    made = Free()
+def free(
+    cpus: float = 0, mem: float = 0, disk: float = 0, ports: tuple[int, int] = (1, 0)
+) -> FreeResources:
+    made = FreeResources()
     made.amounts |= {"cpus": cpus, "mem": mem, "disk": disk}
     made.ports = [ports] if ports[0] <= ports[1] else []
     return made
@@ -184,11 +186,11 @@ def free(cpus: float = 0, mem: float = 0, disk: float = 0, ports: tuple[int, int
         ({"volumes": (*DATA, VolumeSpec("log", 50))}, free(disk=50), ""),
     ],
 )
-def test_what_lacks(change: dict[str, Any], there: Free, lacks: str) -> None:
+def test_what_lacks(change: dict[str, Any], there: FreeResources, lacks: str) -> None:
     held = deployed(SPEC).pod("db-0").reservation
     assert held is not None
     spec = changed(SPEC, **change).pods[0]
-    assert str(lacking(ExecutorShare(), spec, held, there) or "") == lacks
+    assert str(take_room_to_grow(ExecutorShare(), spec, held, there) or "") == lacks
 
 
 def test_two_on_one_agent_do_not_count_on_the_same_room() -> None:
@@ -196,5 +198,7 @@ def test_two_on_one_agent_do_not_count_on_the_same_room() -> None:
     assert held is not None
     spec = LARGER.pods[0]
     there = free(cpus=5.0)
-    assert lacking(ExecutorShare(), spec, held, there) is None
-    assert str(lacking(ExecutorShare(), spec, held, there)).startswith("cpus: needs 3.5 more")
+    assert take_room_to_grow(ExecutorShare(), spec, held, there) is None
+    assert str(take_room_to_grow(ExecutorShare(), spec, held, there)).startswith(
+        "cpus: needs 3.5 more"
+    )

@@ -8,10 +8,10 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.offers import evaluator, held, turns
+from holdfast.core import operator_commands as od
+from holdfast.core.offers import evaluator, held_offers, rounds
 from holdfast.core.offers.evaluator import OfferEvaluator
-from holdfast.core.records.unrecorded import Unrecorded
+from holdfast.core.records.unrecorded import UnrecordedSearch
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import Constraint, Operator, Strategy
@@ -24,9 +24,9 @@ SMALL = replace(service().pods[0].tasks[0], ports=())
 
 @pytest.fixture(autouse=True)
 def _ten_are_many(monkeypatch):
-    monkeypatch.setattr(held, "GROUP", 10)
-    monkeypatch.setattr(turns, "FEW", 10)
-    monkeypatch.setattr(evaluator, "MOST_WORK", 8)
+    monkeypatch.setattr(held_offers, "GROUP_SIZE", 10)
+    monkeypatch.setattr(rounds, "FEW_INSTANCES", 10)
+    monkeypatch.setattr(evaluator, "MAX_WORK", 8)
 
 
 def world_of(count, placement=(UNIQUE_HOST,)):
@@ -73,7 +73,7 @@ def test_each_offer_is_answered_once_in_short_steps():
 def test_a_few_offers_take_short_steps_too_if_the_service_has_many_agents(monkeypatch):
     world = world_of(AGENTS)
     use(world, offers_of(world)[:20])
-    monkeypatch.setattr(evaluator, "MOST_WORK", 1)
+    monkeypatch.setattr(evaluator, "MAX_WORK", 1)
     steps = use(world, offers_of(world)[20:24])
     assert len(places(world)) == 24
     assert max(sum(isinstance(each, ef.Accept) for each in step) for step in steps) == 1
@@ -180,8 +180,10 @@ def behind_a_backlog():
 @pytest.mark.parametrize("launched", [in_one_event, in_a_later_event, behind_a_backlog])
 def test_no_instance_starts_empty_while_an_offer_that_waits_has_its_volume(launched, monkeypatch):
     assert launched() == []
-    monkeypatch.setattr(held.HeldOffers, "_find_unrecorded", lambda self, offers: None)
-    monkeypatch.setattr(Unrecorded, "settled", lambda self, now: now >= self._offered_at)
+    monkeypatch.setattr(held_offers.HeldOffers, "_find_unrecorded", lambda self, offers: None)
+    monkeypatch.setattr(
+        UnrecordedSearch, "is_search_complete", lambda self, now: now >= self._first_offers_due
+    )
     assert launched(), "that is what both are for"
 
 

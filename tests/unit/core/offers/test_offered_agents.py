@@ -10,20 +10,20 @@ from hypothesis import Phase, given
 from hypothesis import strategies as st
 
 from holdfast.core.effects import Accept
-from holdfast.core.instances.replace import BY_ORDER
+from holdfast.core.instances.replace import REPLACED_BY_OPERATOR
 from holdfast.core.instances.requirement import Requirement
+from holdfast.core.offers import agent_search
 from holdfast.core.offers import evaluator as allocation
-from holdfast.core.offers import new_places
-from holdfast.core.offers.agent_features import Inspections
-from holdfast.core.offers.evaluation import Evaluation
+from holdfast.core.offers.agent_features import AgentInspections
+from holdfast.core.offers.evaluation import OfferEvaluation
 from holdfast.core.offers.evaluator import OfferEvaluator
 from holdfast.core.offers.headroom import Headroom
-from holdfast.core.offers.offered_agents import Ask, OfferedAgents
+from holdfast.core.offers.offered_agents import OfferedAgents, TryAgent
 from holdfast.core.outbox import Outbox
 from holdfast.core.placement import evaluate
 from holdfast.core.placement.difference import Placement
 from holdfast.core.records.framework_ids import FrameworkIds
-from holdfast.core.records.index import Peers
+from holdfast.core.records.index import PeerLocations
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import open_ledger
 from holdfast.core.records.pods import Retired
@@ -68,31 +68,31 @@ class Services:
     def __init__(self, spec: ServiceSpec) -> None:
         ids = itertools.count()
         self.ledger: Ledger = open_ledger({}, spec, FrameworkIds("framework"))
-        inspections = Inspections(self.ledger, Outbox())
+        inspections = AgentInspections(self.ledger, Outbox())
         self._evaluator = OfferEvaluator(
             *(self.ledger, SETTINGS, lambda: f"id-{next(ids)}"),
             *(inspections, Headroom(self.ledger, SETTINGS.executor, inspections)),
         )
 
-    def use(self, names: list[str], agents: list[tuple[int, float]], now: float) -> Evaluation:
+    def use(self, names: list[str], agents: list[tuple[int, float]], now: float) -> OfferEvaluation:
         offers = [offer(n, cpus=cpus, zone=f"zone-{n % 2}") for n, cpus in agents]
         wanted = [self._wanted(name) for name in names]
-        return self._evaluator.use(offers, wanted, "here", now)
+        return self._evaluator.use_offers(offers, wanted, "here", now)
 
-    def use_in_steps(self, names: list[str], offers: list[Offer]) -> list[Evaluation]:
+    def use_in_steps(self, names: list[str], offers: list[Offer]) -> list[OfferEvaluation]:
         """Use the offers in as many steps as it takes."""
-        results: list[Evaluation] = []
+        results: list[OfferEvaluation] = []
         while offers:
             started = {name for result in results for name in result.started}
             wanted = [self._wanted(name) for name in names if name not in started]
-            results.append(self._evaluator.use(offers, wanted, "here", 100.0))
-            offers = [offer for offer in offers if offer.id not in results[-1].answered]
+            results.append(self._evaluator.use_offers(offers, wanted, "here", 100.0))
+            offers = [offer for offer in offers if offer.id not in results[-1].answered_ids]
         return results
 
     def leave(self, name: str) -> None:
         """The instance is replaced, and its task may still run on what it left behind."""
         pod = self.ledger.pods[name]
-        self.ledger.put_retired(Retired(f"of-{name}", pod, BY_ORDER, 0.0))
+        self.ledger.put_retired(Retired(f"of-{name}", pod, REPLACED_BY_OPERATOR, 0.0))
         self.ledger.put_pod(replace(pod, reservation=None, tasks=()))
 
     def _wanted(self, name: str) -> Requirement:
@@ -105,14 +105,16 @@ def naive(
     self: OfferedAgents,
     spec: PodSpec,
     role: str,
-    _: Peers,
-    ask: Ask,
+    _: PeerLocations,
+    ask: TryAgent,
     without: Collection[str] | None,
 ) -> Placement | Mapping[str, str]:
     """Ask every agent, those with the fewest instances first."""
     refusals = {}
-    pools = [pool for pool in self.by_key.values() if pool.agent_id not in (without or ())]
-    for pool in sorted(pools, key=lambda p: (self._index.counts[p.agent_id], p.hostname)):
+    pools = [pool for pool in self.pools_by_key.values() if pool.agent_id not in (without or ())]
+    for pool in sorted(
+        pools, key=lambda p: (self._index.instance_count_by_agent[p.agent_id], p.hostname)
+    ):
         said = ask(pool)
         if isinstance(said, Placement):
             return said
@@ -143,7 +145,7 @@ def test_what_comes_of_offers_is_as_if_each_agent_was_asked_for_each_instance(
             expected = asking.use(waiting, agents, now)
         assert result.started == expected.started
         assert result.refusals == expected.refusals
-        assert result.decisions == expected.decisions
+        assert result.log_lines == expected.log_lines
         leaving = data.draw(st.sets(st.sampled_from(result.started))) if result.started else set()
         for name in sorted(leaving):
             remembering.leave(name)
@@ -154,7 +156,9 @@ def test_what_comes_of_offers_is_as_if_each_agent_was_asked_for_each_instance(
 def test_an_agent_without_room_is_asked_once_for_all_that_wait() -> None:
     services = Services(service(count=20, placement=()))
     names = [f"db-{index}" for index in range(20)]
-    with patch.object(new_places, "place", wraps=evaluate.place) as asked:
+    with patch.object(
+        agent_search, "place_new_instance", wraps=evaluate.place_new_instance
+    ) as asked:
         result = services.use(names, [(1, 0.1), (2, 0.1)], 100.0)
     assert asked.call_count == 2
     assert result.started == []
@@ -184,20 +188,22 @@ def test_where_an_instance_runs_it_is_in_the_way_of_all_others_but_itself() -> N
 def test_a_step_launches_so_many_and_keeps_the_offers_it_has_not_used() -> None:
     names = [f"db-{index}" for index in range(7)]
     services = Services(service(count=7))
-    with patch.object(allocation, "MOST_LAUNCHES", 3):
+    with patch.object(allocation, "MAX_LAUNCHES", 3):
         steps = services.use_in_steps(names, [offer(number) for number in range(8)])
     assert [step.started for step in steps] == [names[:3], names[3:6], names[6:]]
-    assert [len(step.answered) for step in steps] == [3, 3, 2]
+    assert [len(step.answered_ids) for step in steps] == [3, 3, 2]
 
 
 def test_no_agent_gets_more_since_others_were_used_in_the_step_before() -> None:
     """What is left of those is on offer again a second later."""
     names = [f"db-{index}" for index in range(9)]
     services = Services(service(count=9, placement=(), tasks=(SMALL,)))
-    with patch.object(allocation, "MOST_LAUNCHES", 4):
+    with patch.object(allocation, "MAX_LAUNCHES", 4):
         steps = services.use_in_steps(names, [offer(number) for number in range(6)])
     assert [step.started for step in steps] == [names[:4], names[4:6]]
-    assert {services.ledger.index.counts[f"agent-{number}"] for number in range(6)} == {1}
+    assert {
+        services.ledger.index.instance_count_by_agent[f"agent-{number}"] for number in range(6)
+    } == {1}
     calls = [call for step in steps for call in step.calls]
     assert {call.refuse_seconds for call in calls if isinstance(call, Accept)} == {1.0}
 
@@ -210,7 +216,7 @@ def test_who_found_no_place_is_not_tried_again_in_the_next_step() -> None:
     )
     services = Services(service(pods=pods))
     names = [*(f"large-{index}" for index in range(5)), *(f"db-{index}" for index in range(4))]
-    with patch.object(allocation, "MOST_LAUNCHES", 2):
+    with patch.object(allocation, "MAX_LAUNCHES", 2):
         steps = services.use_in_steps(names, [offer(number) for number in range(6)])
     assert [step.started for step in steps] == [["db-0", "db-1"], ["db-2", "db-3"]]
     assert [len(step.refusals) for step in steps] == [5, 0]

@@ -6,8 +6,8 @@ import pytest
 
 from holdfast.core import events as ev
 from holdfast.core.effects import AskQuotas
-from holdfast.core.offers.quotas import AGAIN_SECONDS, PATIENCE_SECONDS, QuotaLimits
-from holdfast.core.placement.owner import USUAL_SHARE
+from holdfast.core.offers.quotas import FIRST_REQUEST_SECONDS, REFRESH_SECONDS, QuotaLimits
+from holdfast.core.placement.owner import DEFAULT_EXECUTOR_SHARE
 from holdfast.engine.quotas import parse_quotas
 from holdfast.mesos.messages import Quota
 from tests.unit.core.made_up_offers import service
@@ -23,19 +23,19 @@ def told(world: World, **limits: tuple[float, float]) -> str:
     allowed = {name: pair[0] for name, pair in limits.items()}
     used = {name: pair[1] for name, pair in limits.items()}
     role = world.core.ledger.service.role
-    world.step(ev.QuotasTold({role: Quota(allowed, used)}))
+    world.step(ev.QuotasReceived({role: Quota(allowed, used)}))
     return world.core.view(world.now).explanations["db-0"].reason
 
 
 def test_the_master_is_asked_while_an_instance_waits() -> None:
     world = World(service(1))
     assert not asks(world)
-    assert asks(world, PATIENCE_SECONDS)
-    assert not asks(world, AGAIN_SECONDS / 2)
-    assert asks(world, AGAIN_SECONDS)
+    assert asks(world, FIRST_REQUEST_SECONDS)
+    assert not asks(world, REFRESH_SECONDS / 2)
+    assert asks(world, REFRESH_SECONDS)
     world.settle()
     assert world.running() == {"db-0-node"}
-    assert not asks(world, AGAIN_SECONDS * 2)
+    assert not asks(world, REFRESH_SECONDS * 2)
 
 
 @pytest.mark.parametrize(
@@ -65,10 +65,10 @@ def test_a_quota_without_room_is_told_with_its_numbers(
 def test_no_quota_holds_up_what_agents_reserve() -> None:
     spec = service(1)
     full = {spec.role: Quota({"cpus": 0.5}, {"cpus": 0.5})}
-    limits = QuotaLimits(full, spec, {}, USUAL_SHARE)
-    assert limits.hold_up("db-0")
+    limits = QuotaLimits(full, spec, {}, DEFAULT_EXECUTOR_SHARE)
+    assert limits.why_blocked("db-0")
     reserved = replace(spec, pods=(replace(spec.pods[0], pre_reserved_role="eng"),))
-    assert replace(limits, service=reserved).hold_up("db-0") is None
+    assert replace(limits, service=reserved).why_blocked("db-0") is None
 
 
 def test_an_instance_that_has_its_resources_needs_nothing_of_a_quota() -> None:

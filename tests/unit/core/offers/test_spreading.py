@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.offers.spreading import WAIT_SECONDS
-from holdfast.core.records.starts import SchedulerStart, start_from_json, start_to_json
+from holdfast.core.records.scheduler_starts import SchedulerStart, start_from_json, start_to_json
 from holdfast.service.model import Constraint, Operator, Strategy
 from tests.unit.core.made_up_offers import UNIQUE_HOST, service
 from tests.unit.core.world import World
@@ -100,7 +100,7 @@ def test_the_wait_ends_in_time():
 def test_a_replacement_does_not_wait_for_the_lost_agent():
     world = Zoned(service(2, placement=RULES), "aab").settle(4)
     world.lose(3)
-    assert world.order(od.Verb.POD_REPLACE, "db-1", empty=("db-1",), force=True) == 200, (
+    assert world.order(od.CommandVerb.POD_REPLACE, "db-1", empty=("db-1",), force=True) == 200, (
         world.answer
     )
     assert world.settle(3).used() == "aa"

@@ -10,18 +10,18 @@ import pytest
 from holdfast.core.effects import Accept, Decline
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.offers import giving_up, placing, resize_stages, stages, start_checks
-from holdfast.core.offers.agent_features import Inspections
+from holdfast.core.offers.agent_features import AgentInspections
 from holdfast.core.offers.answers import NeededAgents, answer_offers
-from holdfast.core.offers.attempt import Attempt
+from holdfast.core.offers.attempt import StartAttempt
 from holdfast.core.offers.bare_volumes import BARE_SECONDS
-from holdfast.core.offers.evaluation import Evaluation
+from holdfast.core.offers.evaluation import OfferEvaluation
 from holdfast.core.offers.evaluator import OfferEvaluator
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.offered_agents import OfferedAgents
-from holdfast.core.offers.outcomes import WAIT, Launch, Operations
-from holdfast.core.offers.unexpected_resources import UnknownResource
+from holdfast.core.offers.outcomes import WAIT, AgentOperations, LaunchOutcome
+from holdfast.core.offers.unexpected_resources import UnrecordedResource
 from holdfast.core.outbox import Outbox
-from holdfast.core.placement.pool import pools
+from holdfast.core.placement.pool import group_into_pools
 from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.load import open_ledger
 from holdfast.mesos.messages import TaskState
@@ -39,7 +39,7 @@ class Bench:
     def __init__(self):
         ids = (f"id-{number}" for number in itertools.count())
         self.ledger = open_ledger({}, service(1), FrameworkIds("framework"))
-        inspections = Inspections(self.ledger, Outbox())
+        inspections = AgentInspections(self.ledger, Outbox())
         headroom = Headroom(self.ledger, SETTINGS.executor, inspections)
         self.evaluator = OfferEvaluator(self.ledger, SETTINGS, ids.__next__, inspections, headroom)
         spec = self.ledger.service.pod("db")
@@ -57,7 +57,7 @@ class Bench:
 
     def reserve(self, *, has_data):
         """Launch the instance, and end its task: after it ran, or before it started."""
-        (accept,) = self.evaluator.use([offer(1)], [self.wanted], "here", self.now).calls
+        (accept,) = self.evaluator.use_offers([offer(1)], [self.wanted], "here", self.now).calls
         for operation in accept.operations:
             self.agent.apply(dict(operation))
         state = TaskState.FAILED if has_data else TaskState.DROPPED
@@ -75,9 +75,9 @@ class Bench:
         return self.agent.offer("own", free_cpus=4)
 
     def run(self, stage, *offers):
-        agents = OfferedAgents(pools(offers), self.ledger.index, None)
-        self.matching = self.evaluator.matching(agents, "here", Evaluation(), self.now)
-        self.attempt = Attempt(self.wanted)
+        agents = OfferedAgents(group_into_pools(offers), self.ledger.index, None)
+        self.matching = self.evaluator.matching_state(agents, "here", OfferEvaluation(), self.now)
+        self.attempt = StartAttempt(self.wanted)
         placing.find_reservation(self.matching, self.attempt)
         return stage(self.matching, self.attempt)
 
@@ -115,7 +115,7 @@ def test_the_checks_for_the_data_run_before_a_reservation_is_used_or_given_up():
 )
 def test_an_ordinary_restart_passes(with_data, stage):
     assert with_data.run(stage, with_data.own_offer()) is None
-    assert with_data.matching.result == Evaluation()
+    assert with_data.matching.result == OfferEvaluation()
 
 
 def test_a_forbidden_mount_is_refused_on_every_agent(new, monkeypatch):
@@ -127,31 +127,31 @@ def test_a_forbidden_mount_is_refused_on_every_agent(new, monkeypatch):
 def test_a_fallback_with_a_forbidden_mount_is_dropped(new, monkeypatch):
     previous = new.wanted
     new.want_volume_of(200)
-    new.wanted = replace(new.wanted, otherwise=previous)
+    new.wanted = replace(new.wanted, fallback=previous)
     monkeypatch.setattr(start_checks, "forbidden_mount", lambda spec: spec is previous.spec)
     assert new.run(start_checks.refuse_forbidden_mount, offer(1)) is None
-    assert new.attempt.wanted.otherwise is None
+    assert new.attempt.wanted.fallback is None
 
 
 def test_an_unrecorded_volume_holds_the_instance(new):
     new.run(start_checks.wait_for_unrecorded, offer(1))
-    new.matching.result.unrecorded = {"db-0": UnknownResource("host-2", "a volume")}
+    new.matching.result.unrecorded = {"db-0": UnrecordedResource("host-2", "a volume")}
     assert start_checks.wait_for_unrecorded(new.matching, new.attempt) is WAIT
     assert new.refusals == {"host-2": "a volume"}
 
 
 @pytest.mark.parametrize("stage", [start_checks.wait_for_unrecorded, placing.join_running_executor])
 def test_an_unrecorded_task_holds_the_instance(new, monkeypatch, stage):
-    found = UnknownResource("host-2", "a task")
+    found = UnrecordedResource("host-2", "a task")
     monkeypatch.setattr(f"{stage.__module__}.unrecorded_task", lambda *_: found)
-    new.wanted = replace(new.wanted, join=True)
+    new.wanted = replace(new.wanted, joins_executor=True)
     assert new.run(stage, offer(1)) is WAIT
     assert new.refusals == {"host-2": "a task"}
 
 
 def test_a_doubtful_move_holds_the_instance(new, monkeypatch):
     new.run(start_checks.wait_for_doubtful_move, offer(1))
-    monkeypatch.setattr(start_checks, "why_held", lambda *_: "in doubt")
+    monkeypatch.setattr(start_checks, "why_move_blocks_start", lambda *_: "in doubt")
     new.matching.ledger = SimpleNamespace(moves={"db-0": SimpleNamespace(source_host="host-2")})
     assert start_checks.wait_for_doubtful_move(new.matching, new.attempt) is WAIT
     assert new.refusals == {"host-2": "in doubt"}
@@ -176,7 +176,7 @@ def test_lost_storage_holds_the_instance(new, monkeypatch):
 
 
 def test_a_forbidden_start_is_refused_and_keeps_the_reservation(with_data, monkeypatch):
-    monkeypatch.setattr(start_checks, "forbidden_start", lambda *_: BREACH)
+    monkeypatch.setattr(start_checks, "start_breach", lambda *_: BREACH)
     assert with_data.run(start_checks.refuse_forbidden_start, with_data.own_offer()) is WAIT
     assert "Repeat `holdfast restore`" in with_data.refusals["host-1"]
     assert with_data.pod.reservation is not None
@@ -210,11 +210,11 @@ def test_a_volume_shrinks_before_the_start(with_data, monkeypatch):
     target = "holdfast.core.volumes.shrink.Shrinking.operations"
     monkeypatch.setattr(target, lambda *_: (shrink, []))
     outcome = with_data.run(resize_stages.shrink_volumes, with_data.own_offer())
-    assert outcome == Operations(("agent-1", "db-role"), shrink)
+    assert outcome == AgentOperations(("agent-1", "db-role"), shrink)
 
 
 def test_tasks_join_an_executor_only_on_its_agent(with_data):
-    with_data.wanted = replace(with_data.wanted, join=True)
+    with_data.wanted = replace(with_data.wanted, joins_executor=True)
     assert with_data.run(placing.join_running_executor, offer(2)) is WAIT
     joined = with_data.run(placing.join_running_executor, with_data.own_offer())
     assert joined.how == placing.JOINING
@@ -248,7 +248,7 @@ def test_an_instance_with_a_reservation_takes_no_new_agent(with_data):
 
 @pytest.mark.parametrize("stage", stages_of(giving_up), ids=name_of)
 def test_no_stage_gives_up_a_reservation_with_data(with_data, monkeypatch, stage):
-    monkeypatch.setattr(giving_up, "forbidden_start", lambda *_: BREACH)
+    monkeypatch.setattr(giving_up, "start_breach", lambda *_: BREACH)
     with_data.want_volume_of(200)
     with_data.now += 3600
     before = with_data.pod
@@ -258,7 +258,7 @@ def test_no_stage_gives_up_a_reservation_with_data(with_data, monkeypatch, stage
 
 
 def test_an_agent_that_cannot_encrypt_is_left_after_the_unmount(unused, monkeypatch):
-    monkeypatch.setattr(giving_up, "must_leave", lambda pod: True)
+    monkeypatch.setattr(giving_up, "must_leave_agent", lambda pod: True)
     with monkeypatch.context() as mounted:
         mounted.setattr("holdfast.core.offers.cannot_encrypt.may_write", lambda *_: True)
         assert unused.run(giving_up.leave_agent_that_cannot_encrypt) is WAIT
@@ -269,18 +269,18 @@ def test_an_agent_that_cannot_encrypt_is_left_after_the_unmount(unused, monkeypa
 
 
 def test_a_forbidden_agent_is_left(unused, monkeypatch):
-    monkeypatch.setattr(giving_up, "forbidden_start", lambda *_: BREACH)
+    monkeypatch.setattr(giving_up, "start_breach", lambda *_: BREACH)
     assert unused.run(giving_up.leave_forbidden_agent, unused.own_offer()) is WAIT
     assert unused.pod.reservation is None
     assert "not here" in unused.refusals["host-1"]
 
 
 def test_an_agent_that_refuses_launches_is_left_only_for_another_agent(unused, monkeypatch):
-    monkeypatch.setattr(giving_up, "refused_by", lambda *_: {"agent-1"})
+    monkeypatch.setattr(giving_up, "agents_that_refuse", lambda *_: {"agent-1"})
     stage = giving_up.leave_agent_that_refuses_launches
     assert unused.run(stage, unused.own_offer()) is None
     assert unused.pod.reservation is not None
-    assert unused.run(stage, unused.own_offer(), offer(2)).placement.pool.agent_id == "agent-2"
+    assert unused.run(stage, unused.own_offer(), offer(2)).placement.pool_key.agent_id == "agent-2"
     assert unused.pod.reservation is None
 
 
@@ -290,7 +290,7 @@ def test_a_reservation_that_mesos_never_made_is_given_up(unused):
     unused.now += 5
     unused.run(giving_up.leave_unused_reservation, offer(1))
     assert unused.attempt.reserved is None
-    assert unused.matching.result.decisions == ["db-0: nothing was reserved on host-1"]
+    assert unused.matching.result.log_lines == ["db-0: nothing was reserved on host-1"]
 
 
 def test_the_first_outcome_ends_the_attempt(new, monkeypatch):
@@ -305,9 +305,9 @@ def test_an_instance_that_cannot_grow_falls_back(with_data):
     previous = with_data.wanted
     (task,) = previous.spec.tasks
     larger = replace(previous.spec, tasks=(replace(task, cpus=100),))
-    with_data.wanted = replace(previous, spec=larger, otherwise=previous)
+    with_data.wanted = replace(previous, spec=larger, fallback=previous)
     outcome = with_data.run(stages.run_stages, with_data.own_offer())
-    assert isinstance(outcome, Launch)
+    assert isinstance(outcome, LaunchOutcome)
     assert outcome.how == stages.FALLEN_BACK
     assert with_data.attempt.wanted is previous
 
@@ -317,15 +317,15 @@ def test_an_instance_that_cannot_grow_falls_back(with_data):
     [
         (NeededAgents(), 3600),
         (NeededAgents(awaited_ids={"agent-9"}), 3600),
-        (NeededAgents(searching=True), 10),
+        (NeededAgents(is_searching=True), 10),
         (NeededAgents(growing_ids={"agent-1"}), 10),
-        (NeededAgents(searching=True, awaited_ids={"agent-1"}), 1),
+        (NeededAgents(is_searching=True, awaited_ids={"agent-1"}), 1),
         (NeededAgents(awaited_hosts={"host-1"}), 1),
-        (NeededAgents(all_soon=True), 1),
+        (NeededAgents(needs_all_soon=True), 1),
     ],
 )
 def test_the_filter_depends_on_how_soon_the_agent_is_needed(needed, seconds):
-    offered = pools([offer(1)])
+    offered = group_into_pools([offer(1)])
     assert answer_offers(offered, {}, needed) == [Decline(("offer-1",), seconds)]
     operations = {key: [{"type": "RESERVE"}] for key in offered}
     accept = Accept(("offer-1",), ({"type": "RESERVE"},), seconds)
@@ -333,13 +333,13 @@ def test_the_filter_depends_on_how_soon_the_agent_is_needed(needed, seconds):
 
 
 def test_no_refusal_is_reused_after_a_forbidden_agent_was_left(unused, monkeypatch):
-    monkeypatch.setattr(giving_up, "forbidden_start", lambda *arguments: BREACH)
+    monkeypatch.setattr(giving_up, "start_breach", lambda *arguments: BREACH)
     other = replace(unused.wanted, name="db-1", index=1)
 
     def place_other_before_and_after(matching, attempt):
-        placing.place_on_new_agent(matching, Attempt(other))
+        placing.place_on_new_agent(matching, StartAttempt(other))
         assert "UNIQUE" in matching.result.refusals["db-1"]["host-1"]
         giving_up.leave_forbidden_agent(matching, attempt)
-        return placing.place_on_new_agent(matching, Attempt(other))
+        return placing.place_on_new_agent(matching, StartAttempt(other))
 
-    assert isinstance(unused.run(place_other_before_and_after, unused.own_offer()), Launch)
+    assert isinstance(unused.run(place_other_before_and_after, unused.own_offer()), LaunchOutcome)

@@ -6,7 +6,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.records.causes import BACK_AS_ANOTHER
 from holdfast.core.records.encode import pod_from_json
 from holdfast.core.tasks.reconciler import SILENT_SECONDS
@@ -69,7 +69,7 @@ def test_it_starts_again_on_its_volumes_long_before_mesos_speaks() -> None:
     assert after.reservation is not None
     assert unstamped(after.reservation.volumes) == unstamped(before.reservation.volumes)
     assert after.reservation.agent_id == "agent-101"
-    assert after.replaced is None
+    assert after.predecessor is None
     assert not world.core.ledger.retired
     (said,) = [text for text in world.decisions if "with another id" in text]
     assert said == (
@@ -192,7 +192,7 @@ def test_a_former_volume_of_the_instance_is_no_proof() -> None:
     left = world.pod("db-0").reservation
     assert left is not None
     world.free_cpus = 0.0
-    world.order(od.Verb.POD_REPLACE, "db-0", force=True)
+    world.order(od.CommandVerb.POD_REPLACE, "db-0", force=True)
     world.settle(3)
     old = world.agents.pop("agent-1")
     world.free_cpus = 8.0
@@ -285,8 +285,8 @@ def test_it_is_no_disaster_and_no_replacement() -> None:
     assert sorted(world.names_launched()) == ["db-0-node", "db-1-node", "db-2-node"]
     after = {name: world.volumes(name) for name in world.core.ledger.pods}
     assert after == volumes
-    assert world.core.ledger.history.replacements == ()
-    assert world.core.ledger.history.ended is None
+    assert world.core.ledger.replacement_history.replacements == ()
+    assert world.core.ledger.replacement_history.ended is None
     assert not any("disaster" in text for text in world.decisions)
 
 
@@ -296,7 +296,7 @@ def test_a_former_instance_that_mesos_tells_nothing_of_is_explained() -> None:
     world.agents.pop("agent-1")
     world.step(ev.Disconnected("the master is gone"))
     world.step(ev.Subscribed("framework", MASTER))
-    world.order(od.Verb.POD_REPLACE, "db-0", force=True, empty=("db-0",))
+    world.order(od.CommandVerb.POD_REPLACE, "db-0", force=True, empty=("db-0",))
     world.settle(3)
     assert "is still being stopped" in world.core.view(world.now).explanations["db-0"].reason
     silence(world)
@@ -309,12 +309,12 @@ def test_an_agent_that_is_back_with_nothing_is_not_called_out_of_reach() -> None
     world = deployed(DATA)
     world.lose(1)
     world.step(ev.Tick(), after=1.0)
-    assert "is unreachable" in world.core.view(world.now).verdicts["db-0"].reason
+    assert "is unreachable" in world.core.view(world.now).recovery_decisions["db-0"].reason
     del world.agents["agent-1"]
     world.agents["agent-101"] = Agent(101, hostname="host-1")
     world.settle(3)
     view = world.core.view(world.now)
-    assert view.verdicts["db-0"].reason.startswith(
+    assert view.recovery_decisions["db-0"].reason.startswith(
         "agent host-1 is back with another id (agent-101) but without its reservation. "
     )
     reason = view.explanations["db-0"].reason

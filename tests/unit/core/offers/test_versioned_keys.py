@@ -6,10 +6,10 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.summary import conditions
-from holdfast.core.offers.agent_features import AGAIN_SECONDS
+from holdfast.core import operator_commands as od
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.conditions.summary import all_conditions
+from holdfast.core.offers.agent_features import RETRY_SECONDS
 from holdfast.core.offers.versioned_keys import versioned_keys
 from holdfast.mesos.messages import AgentFeatures
 from holdfast.mesos.parse import parse_version
@@ -71,8 +71,8 @@ class Cluster(WithVersions, World):
         return self.core.view(self.now).explanations[name]
 
     def too_old(self):
-        found = conditions(self.core.view(self.now))
-        return [each.text for each in found if each.code is Code.MESOS_TOO_OLD]
+        found = all_conditions(self.core.view(self.now))
+        return [each.text for each in found if each.code is ConditionCode.MESOS_TOO_OLD]
 
     def update(self, spec):
         effects = self.step(od.DefineService("u", Hosted(spec.name, "", {}, {}), spec))
@@ -172,7 +172,7 @@ def test_an_agent_that_reboots_with_an_older_mesos_is_noticed_before_the_restart
 def test_an_old_answer_does_not_count_for_a_replaced_instance():
     world = upgraded(READ_ONLY, NEW, NEW)
     world.agent = "1.6.2"
-    world.step(after=AGAIN_SECONDS + 1)
+    world.step(after=RETRY_SECONDS + 1)
     world.step(od.ReplacePod("db-0", force=True, empty=("db-0",)))
     assert world.settle(6, after=1.0).too_old()
 
@@ -193,7 +193,7 @@ def test_an_update_stops_no_instance_for_limits_that_its_agent_would_refuse(limi
 def test_the_warning_ends_when_the_agent_is_upgraded():
     world = upgraded(SHM, NEW, "1.8.1")
     world.agent = NEW
-    assert world.settle(2, after=AGAIN_SECONDS).too_old() == []
+    assert world.settle(2, after=RETRY_SECONDS).too_old() == []
 
 
 def test_an_update_restarts_the_instance_with_its_key_but_adds_no_instance():
@@ -209,7 +209,7 @@ def test_an_instance_that_gets_a_new_volume_is_not_stranded(master):
     """With a new master, only the agent of its retired volume may run it without the key."""
     world = upgraded(SHM, master, "1.8.1")
     former = world.pod("db-0").reservation
-    assert world.order(od.Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(od.CommandVerb.POD_REPLACE, "db-0") == 200
     assert world.settle(30).running() == {"db-0-node"}
     assert world.pod("db-0").reservation.volumes != former.volumes
     assert master != NEW or world.pod("db-0").reservation.hostname == former.hostname
@@ -267,16 +267,16 @@ def test_no_serving_instance_gets_new_volumes_while_its_update_fits_no_agent():
     world = upgraded({}, NEW, "1.8.1")
     world.update(having(**SHM))
     world.settle(30)
-    assert world.order(od.Verb.POD_REPLACE, "db-0") == 409
+    assert world.order(od.CommandVerb.POD_REPLACE, "db-0") == 409
     assert world.settle(30).killed == []
     world.update(having())
     world.settle(30)
-    assert world.order(od.Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(od.CommandVerb.POD_REPLACE, "db-0") == 200
 
 
 def test_a_restart_beside_such_an_update_does_not_blame_a_lack_of_room():
     world = upgraded({}, NEW, "1.8.1")
     world.update(having(**SHM))
     world.settle(30)
-    world.core._parts.headroom.fell_back("db-0", world.pod("db-0").reservation, world.now)
+    world.core._parts.headroom.record_fallback("db-0", world.pod("db-0").reservation, world.now)
     assert "cannot: shm-size" in world.settle(30).why().reason

@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
-from holdfast.core.instances.replace import BY_ORDER
+from holdfast.core.instances.replace import REPLACED_BY_OPERATOR
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
-from holdfast.core.offers.unused import refused_by
+from holdfast.core.offers.unused_reservations import agents_that_refuse
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.ledger import Ledger
@@ -47,32 +47,34 @@ def refused(instances: int) -> Ledger:
         held = replace(
             HELD, resource_id=f"id-{number}", agent_id=f"agent-{number}", volumes=(), used=False
         )
-        task = Task("node", f"task-{number}", ledger.target_id, TaskState.DROPPED, failures=3)
+        task = Task("node", f"task-{number}", ledger.target_id, TaskState.DROPPED, failure_count=3)
         pod = Pod("db", number, held, (task,))
         left = replace(held, resource_id=f"left-{number}")
-        ledger.put_retired(Retired(f"left-{number}", replace(pod, reservation=left), BY_ORDER, 0.0))
+        ledger.put_retired(
+            Retired(f"left-{number}", replace(pod, reservation=left), REPLACED_BY_OPERATOR, 0.0)
+        )
         ledger.put_pod(pod)
     return ledger
 
 
 def whom_agents_refuse(instances: int) -> Callable[[], Any]:
     ledger = refused(instances)
-    return lambda: [refused_by(ledger, pod) for pod in ledger.pods.values()]
+    return lambda: [agents_that_refuse(ledger, pod) for pod in ledger.pods.values()]
 
 
 def what_is_left_behind(instances: int) -> Callable[[], Any]:
     unexpected = UnexpectedResources(refused(instances))
     pools = [AgentPool([offer(number)]) for number in range(instances)]
-    return lambda: [unexpected.clean(pool, [], 0.0) for pool in pools]
+    return lambda: [unexpected.cleanup_operations(pool, [], 0.0) for pool in pools]
 
 
 def what_no_record_knows(instances: int) -> Callable[[], Any]:
     unexpected = UnexpectedResources(refused(instances))
     pools = [AgentPool([offer(number, reserved=[unknown(number)])]) for number in range(instances)]
     for pool in pools:
-        unexpected.clean(pool, [], 0.0)
+        unexpected.cleanup_operations(pool, [], 0.0)
     assert len(unexpected.quarantined) == instances
-    return lambda: [unexpected.clean(pool, [], 1.0) for pool in pools]
+    return lambda: [unexpected.cleanup_operations(pool, [], 1.0) for pool in pools]
 
 
 def unknown(number: int) -> dict[str, Any]:

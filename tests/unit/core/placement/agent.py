@@ -5,8 +5,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from holdfast.core.placement.difference import Placement
-from holdfast.core.placement.owner import Owner
-from holdfast.core.placement.pool import AgentPool, PoolKey, pools
+from holdfast.core.placement.owner import ReservationOwner
+from holdfast.core.placement.pool import AgentPool, PoolKey, group_into_pools
 from holdfast.core.records.reservations import Reservation
 from holdfast.mesos.operations import accepting
 from holdfast.mesos.parse import parse_offer
@@ -31,10 +31,12 @@ def new_id() -> str:
     return next(_ids)
 
 
-def owner(*pods: PodSpec) -> Owner:
+def owner(*pods: PodSpec) -> ReservationOwner:
     """The owner of the reservations of a service `db` of those pods."""
     plan = PlanSpec("deploy", tuple(PhaseSpec(pod.type, pod.type) for pod in pods))
-    return Owner(ServiceSpec("db", "root", "db-principal", "zk:2181", pods, plan), "framework")
+    return ReservationOwner(
+        ServiceSpec("db", "root", "db-principal", "zk:2181", pods, plan), "framework"
+    )
 
 
 def task(name: str = "node", **changes: Any) -> TaskSpec:
@@ -96,7 +98,7 @@ class Agent:
             "allocation_info": {"role": role},
             "resources": resources.messages(left, role),
         }
-        return pools([parse_offer(message)])[PoolKey("agent-1", role)]
+        return group_into_pools([parse_offer(message)])[PoolKey("agent-1", role)]
 
     def use(self, *messages: Json | None) -> None:
         self.in_use = resources.plus(self.in_use, resources.bag(m for m in messages if m))

@@ -9,7 +9,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from holdfast.core.placement.constraints import first_refusal
-from holdfast.core.records.index import Peers
+from holdfast.core.records.index import PeerLocations
 from holdfast.service.model import Constraint, Operator
 
 
@@ -28,8 +28,8 @@ def at(**fields: str) -> At:
     return At(hostname, **known, attributes={name: (value,) for name, value in fields.items()})
 
 
-def among(places: Iterable[At]) -> Peers:
-    return Peers({str(number): place for number, place in enumerate(places)})
+def among(places: Iterable[At]) -> PeerLocations:
+    return PeerLocations({str(number): place for number, place in enumerate(places)})
 
 
 def refusal(row: str, candidate: At, *peers: At) -> str | None:

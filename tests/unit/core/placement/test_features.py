@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.offers.agent_features import cannot, needs
+from holdfast.core.offers.agent_features import agent_needs, unsupported_refusal
 from holdfast.core.offers.versioned_keys import versioned_keys
 from holdfast.mesos.messages import AgentFeatures
 from holdfast.service.model import (
@@ -37,9 +37,9 @@ def without(*isolators: str) -> AgentFeatures:
 
 
 def test_a_plain_pod_needs_nothing() -> None:
-    assert needs(POD) == ()
-    assert needs(replace(POD, share_pid_namespace=True)) == ()
-    assert needs(replace(POD, tasks=(replace(TASK, ipc_mode=IpcMode.SHARE_PARENT),))) == ()
+    assert agent_needs(POD) == ()
+    assert agent_needs(replace(POD, share_pid_namespace=True)) == ()
+    assert agent_needs(replace(POD, tasks=(replace(TASK, ipc_mode=IpcMode.SHARE_PARENT),))) == ()
 
 
 @pytest.mark.parametrize(
@@ -85,8 +85,8 @@ def test_a_plain_pod_needs_nothing() -> None:
     ],
 )
 def test_what_an_agent_lacks(pod: PodSpec, lacking: AgentFeatures, message: str) -> None:
-    assert cannot(needs(pod), ABLE, versioned_keys(pod)) is None
-    refusal = cannot(needs(pod), lacking, versioned_keys(pod))
+    assert unsupported_refusal(agent_needs(pod), ABLE, versioned_keys(pod)) is None
+    refusal = unsupported_refusal(agent_needs(pod), lacking, versioned_keys(pod))
     assert refusal is not None
     assert str(refusal).startswith("agent: cannot: ")
     assert message in refusal.detail
@@ -94,6 +94,8 @@ def test_what_an_agent_lacks(pod: PodSpec, lacking: AgentFeatures, message: str)
 
 def test_all_that_is_lacking_is_told() -> None:
     pod = replace(POD, seccomp=SeccompSpec(profile="p"), networks=(NetworkSpec("n"),))
-    refusal = cannot(needs(pod), replace(without("linux/seccomp"), has_cni=False))
+    refusal = unsupported_refusal(
+        agent_needs(pod), replace(without("linux/seccomp"), has_cni=False)
+    )
     assert refusal is not None
     assert refusal.detail.count("start it with") == 2

@@ -6,10 +6,10 @@ import pytest
 
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.difference import Placement
-from holdfast.core.placement.evaluate import place
-from holdfast.core.placement.owner import roles
+from holdfast.core.placement.evaluate import place_new_instance
+from holdfast.core.placement.owner import required_roles
 from holdfast.core.records.encode import pod_from_json, pod_to_json
-from holdfast.core.records.index import Peers
+from holdfast.core.records.index import PeerLocations
 from holdfast.core.records.pods import Pod
 from holdfast.service.model import (
     NetworkSpec,
@@ -37,7 +37,9 @@ MOUNT, PATH = VolumeKind.MOUNT, VolumeKind.PATH
 
 
 def on(agent: Agent, spec: PodSpec, role: str = "db-role") -> Placement | Refusal:
-    return place(owner(spec), spec, "db-0", agent.pool(role), Peers(), None, new_id)
+    return place_new_instance(
+        owner(spec), spec, "db-0", agent.pool(role), PeerLocations(), None, new_id
+    )
 
 
 def placed(agent: Agent, spec: PodSpec, role: str = "db-role") -> Placement:
@@ -111,10 +113,15 @@ def test_no_room_is_explained(has: tuple[Any, ...], spec: PodSpec, expected: str
 def test_a_refusal_takes_nothing() -> None:
     spec = pod(task(ports=(PortSpec("a", 0),), volumes=(VolumeSpec("a", 99999),)))
     pool = Agent(*PLENTY).pool()
-    assert isinstance(place(owner(spec), spec, "db-0", pool, Peers(), None, new_id), Refusal)
+    assert isinstance(
+        place_new_instance(owner(spec), spec, "db-0", pool, PeerLocations(), None, new_id), Refusal
+    )
     fits = pod(task(cpus=7.9, ports=(PortSpec("a", 1000),)))
-    assert isinstance(place(owner(fits), fits, "db-0", pool, Peers(), None, new_id), Placement)
-    again = place(owner(fits), fits, "db-1", pool, Peers(), None, new_id)
+    assert isinstance(
+        place_new_instance(owner(fits), fits, "db-0", pool, PeerLocations(), None, new_id),
+        Placement,
+    )
+    again = place_new_instance(owner(fits), fits, "db-1", pool, PeerLocations(), None, new_id)
     assert str(again) == "ports: port 1000 is not offered"
 
 
@@ -193,7 +200,7 @@ def test_pre_reserved_resources_are_refined_and_unreserved_ones_left_alone() -> 
     assert str(on(agent, third, f"{role}/db-role")) == (
         "cpus: needs 2.1, the agent offers 0.8 reserved for slave_public"
     )
-    assert roles(owner(spec, pod()).service) == ("db-role", "slave_public/db-role")
+    assert required_roles(owner(spec, pod()).service) == ("db-role", "slave_public/db-role")
 
 
 def test_resources_reserved_dynamically_for_a_role_above_are_left_to_others() -> None:

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from holdfast.core.records.encode import pod_from_json, pod_to_json
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.reservations import Port, Reservation, Seen, Volume
+from holdfast.core.records.reservations import ExistingResources, Port, Reservation, Volume
 from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import VolumeKind
@@ -27,7 +27,7 @@ HELD = Reservation(
     ),
     confirmed=True,
     gpus=1.0,
-    seen=Seen(0.6, 64, 0.0, frozenset({80}), frozenset({"v1"})),
+    seen=ExistingResources(0.6, 64, 0.0, frozenset({80}), frozenset({"v1"})),
     pre_reserved_role="slave_public",
 )
 
@@ -56,5 +56,7 @@ def test_a_record_of_before_there_were_such_things() -> None:
 
 
 def test_what_is_certain() -> None:
-    assert HELD.certain == HELD.seen
-    assert HELD.settled().certain == Seen(1.1, 64, 1.0, frozenset({80}), frozenset({"v1", "v2"}))
+    assert HELD.surely_existing == HELD.seen
+    assert HELD.with_all_existing().surely_existing == ExistingResources(
+        1.1, 64, 1.0, frozenset({80}), frozenset({"v1", "v2"})
+    )

@@ -8,10 +8,14 @@ from hypothesis import strategies as st
 
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.difference import Placement
-from holdfast.core.placement.evaluate import join, place, resume
+from holdfast.core.placement.evaluate import (
+    place_in_running_executor,
+    place_new_instance,
+    place_on_reservation,
+)
 from holdfast.core.placement.owner import role_for
 from holdfast.core.records.encode import pod_from_json, pod_to_json
-from holdfast.core.records.index import Peers
+from holdfast.core.records.index import PeerLocations
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.reservations import Reservation
 from holdfast.service.model import (
@@ -40,14 +44,16 @@ from tests.unit.core.placement.agent import (
 
 def start(agent: Agent, spec: PodSpec) -> Reservation:
     """A new instance, its operations carried out, its task seen running and then dead."""
-    found = place(owner(spec), spec, "db-0", agent.pool(role(spec)), Peers(), None, new_id)
+    found = place_new_instance(
+        owner(spec), spec, "db-0", agent.pool(role(spec)), PeerLocations(), None, new_id
+    )
     assert isinstance(found, Placement), found
     agent.apply(found)
-    return found.reservation.settled()
+    return found.reservation.with_all_existing()
 
 
 def again(agent: Agent, spec: PodSpec, held: Reservation) -> Placement | Refusal:
-    return resume(owner(spec), spec, "db-0", held, agent.pool(role(spec)), new_id)
+    return place_on_reservation(owner(spec), spec, "db-0", held, agent.pool(role(spec)), new_id)
 
 
 def found_again(agent: Agent, spec: PodSpec, held: Reservation) -> Placement:
@@ -76,7 +82,7 @@ def test_growing_reserves_the_difference_and_shrinking_gives_it_back() -> None:
     assert [m["scalar"] for m in more.reserve] == [{"value": 2}]
     assert [m["scalar"] for m in more.unreserve] == [{"value": 400}]
     assert here.reserved(held) == wanted(more.reservation)
-    assert more.holding.cpus["scalar"] == {"value": 3.1}
+    assert more.resources.cpus["scalar"] == {"value": 3.1}
     assert not changes(found_again(here, pod(task(cpus=3, memory_mb=100)), more.reservation))
 
 
@@ -99,7 +105,7 @@ def test_ports_follow_the_pod_and_dynamic_ones_stay_where_they_were() -> None:
     here.apply(moved)
     assert here.reserved(held) == wanted(moved.reservation)
     third = (PortSpec("any", 0, ranges=(PortRange(95, 99),)),)
-    within = found_again(here, pod(task(ports=third)), moved.reservation.settled())
+    within = found_again(here, pod(task(ports=third)), moved.reservation.with_all_existing())
     assert within.reservation.task_ports("node") == {"any": 95}
 
 
@@ -121,7 +127,7 @@ def test_what_may_be_in_use_is_neither_resized_nor_replaced() -> None:
     here = agent()
     spec = pod(task(volumes=(VolumeSpec("data", 100),)))
     held = start(here, spec)
-    here.use(found_again(here, spec, held).holding.volumes[0])
+    here.use(found_again(here, spec, held).resources.volumes[0])
     refused = again(here, pod(task(cpus=2)), held)
     (volume,) = held.volumes
     assert str(refused) == f"reservation: waits until the agent offers volume {volume.id} again"
@@ -140,7 +146,7 @@ def test_a_change_that_never_reached_the_agent_is_made_when_it_is_next_seen() ->
     assert here.reserved(made.reservation) == wanted(made.reservation)
     assert made.reservation == lost.reservation
     done = found_again(here, larger, made.reservation)
-    assert done.reservation == made.reservation.settled()
+    assert done.reservation == made.reservation.with_all_existing()
 
 
 def test_a_change_that_may_have_reached_the_agent_is_not_made_again_while_in_use() -> None:
@@ -150,9 +156,9 @@ def test_a_change_that_may_have_reached_the_agent_is_not_made_again_while_in_use
     larger = pod(task(cpus=2, volumes=(VolumeSpec("log", 20),)))
     change = found_again(here, larger, held)
     here.apply(change)
-    here.use(*change.holding.volumes)
+    here.use(*change.resources.volumes)
     (log,) = change.reservation.volumes
-    refused = again(here, larger, change.reservation.settled())
+    refused = again(here, larger, change.reservation.with_all_existing())
     assert str(refused) == f"reservation: waits until the agent offers volume {log.id} again"
 
 
@@ -163,7 +169,9 @@ def test_an_attempt_that_came_no_further_than_its_reservation_is_finished() -> N
     )
     kinds = (VolumeKind.ROOT, VolumeKind.MOUNT)
     spec = pod(task(volumes=tuple(VolumeSpec(kind.lower(), 100, kind) for kind in kinds)))
-    found = place(owner(spec), spec, "db-0", here.pool(), Peers(), None, new_id)
+    found = place_new_instance(
+        owner(spec), spec, "db-0", here.pool(), PeerLocations(), None, new_id
+    )
     assert isinstance(found, Placement)
     here.apply(replace(found, create=()))
     finished = found_again(here, spec, found.reservation)
@@ -180,13 +188,13 @@ def test_an_attempt_made_twice_gives_back_what_it_has_too_much_of() -> None:
     volumes = (VolumeSpec("root", 100), VolumeSpec("whole", 100, VolumeKind.MOUNT))
     spec = pod(task(volumes=volumes))
     pool = here.pool()
-    found = place(owner(spec), spec, "db-0", pool, Peers(), None, new_id)
+    found = place_new_instance(owner(spec), spec, "db-0", pool, PeerLocations(), None, new_id)
     assert isinstance(found, Placement)
-    second = resume(owner(spec), spec, "db-0", found.reservation, pool, new_id)
+    second = place_on_reservation(owner(spec), spec, "db-0", found.reservation, pool, new_id)
     assert isinstance(second, Placement)
     here.apply(found)
     here.apply(replace(second, create=()))
-    cleaned = found_again(here, spec, found.reservation.settled())
+    cleaned = found_again(here, spec, found.reservation.with_all_existing())
     assert here.apply(cleaned) == ["UNRESERVE"]
     assert here.reserved(cleaned.reservation) == wanted(cleaned.reservation)
 
@@ -194,7 +202,7 @@ def test_an_attempt_made_twice_gives_back_what_it_has_too_much_of() -> None:
 def test_a_volume_that_was_never_made_gets_the_size_asked_for_now() -> None:
     here = agent()
     spec = pod(task(volumes=(VolumeSpec("data", 600),)))
-    lost = place(owner(spec), spec, "db-0", here.pool(), Peers(), None, new_id)
+    lost = place_new_instance(owner(spec), spec, "db-0", here.pool(), PeerLocations(), None, new_id)
     assert isinstance(lost, Placement)
     smaller = found_again(here, pod(task(volumes=(VolumeSpec("data", 40),))), lost.reservation)
     here.apply(smaller)
@@ -302,13 +310,15 @@ def test_whatever_is_asked_for_the_operations_end_in_exactly_that(data: st.DataO
     here = data.draw(agents(role_))
     everything = dict(here.bag)
     spec = data.draw(pods(role_))
-    found = place(owner(spec), spec, "db-0", here.pool(role(spec)), Peers(), None, new_id)
+    found = place_new_instance(
+        owner(spec), spec, "db-0", here.pool(role(spec)), PeerLocations(), None, new_id
+    )
     if isinstance(found, Refusal):
         assert here.bag == everything
         return
     here.apply(found)
     assert here.reserved(found.reservation) == wanted(found.reservation)
-    held = found.reservation.settled()
+    held = found.reservation.with_all_existing()
     for _ in range(data.draw(st.integers(1, 4))):
         spec = data.draw(pods(role_))
         before = here.reserved(held)
@@ -366,7 +376,7 @@ TWO = pod(
 def running(here: Agent) -> Reservation:
     """An instance whose executor and task `node` use what is theirs."""
     held = start(here, TWO)
-    holding = found_again(here, TWO, held).holding
+    holding = found_again(here, TWO, held).resources
     here.use(
         {**holding.cpus, "scalar": {"value": 1.1}},
         {**holding.mem, "scalar": {"value": 132}},
@@ -381,16 +391,18 @@ def test_a_task_joins_a_running_executor() -> None:
         ports(80, 99),
     )
     alone = start(here, TWO)
-    whole = found_again(here, TWO, alone).holding
+    whole = found_again(here, TWO, alone).resources
     here = Agent(
         *(scalar("cpus", 4), scalar("mem", 400), scalar("disk", 10), scalar("gpus", 1)),
         ports(80, 99),
     )
     held = running(here)
-    joined = join(owner(TWO), TWO, "db-0", held, [TWO.task("side")], here.pool())
+    joined = place_in_running_executor(
+        owner(TWO), TWO, "db-0", held, [TWO.task("side")], here.pool()
+    )
     assert isinstance(joined, Placement), joined
     assert not changes(joined)
-    found = joined.holding
+    found = joined.resources
     assert (found.cpus["scalar"], found.mem["scalar"]) == ({"value": 0.5}, {"value": 50})
     assert found.gpus is not None
     assert found.ports is not None
@@ -399,7 +411,9 @@ def test_a_task_joins_a_running_executor() -> None:
         sorted(key for key in volume if key != "allocation_info") for volume in whole.volumes
     ]
     here.use(found.cpus, found.mem, found.gpus, found.ports)
-    refused = join(owner(TWO), TWO, "db-0", held, [TWO.task("side")], here.pool())
+    refused = place_in_running_executor(
+        owner(TWO), TWO, "db-0", held, [TWO.task("side")], here.pool()
+    )
     assert str(refused) == (
         "reservation: waits until the agent offers 0.5 cpus, 50 MB of memory, 1 gpus, port 80 again"
     )
@@ -414,13 +428,13 @@ def test_the_volumes_of_a_running_executor_are_told_as_they_were_offered(kind: V
     profiles = ("ssd",) if kind is VolumeKind.MOUNT else ()
     spec = pod(task(volumes=(VolumeSpec("data", 20, kind, profiles),)), task("side"))
     held = start(here, spec)
-    (offered,) = found_again(here, spec, held).holding.volumes
+    (offered,) = found_again(here, spec, held).resources.volumes
     # The framework may have got another id since: labels stay as they are.
     later = replace(owner(spec), framework_id="framework-2")
-    found = join(later, spec, "db-0", held, [spec.task("side")], here.pool())
+    found = place_in_running_executor(later, spec, "db-0", held, [spec.task("side")], here.pool())
     assert isinstance(found, Placement)
     offered.pop("allocation_info")
-    assert found.holding.volumes == (offered,)
+    assert found.resources.volumes == (offered,)
 
 
 def grown_in_vain(here: Agent) -> tuple[PodSpec, Reservation]:
@@ -430,21 +444,25 @@ def grown_in_vain(here: Agent) -> tuple[PodSpec, Reservation]:
     change = found_again(here, larger, held)
     assert [r["name"] for r in change.reserve] == ["cpus", "mem"]
     here.use(
-        {**change.holding.cpus, "scalar": {"value": 0.6}},
-        {**change.holding.mem, "scalar": {"value": 160}},
+        {**change.resources.cpus, "scalar": {"value": 0.6}},
+        {**change.resources.mem, "scalar": {"value": 160}},
     )
-    return larger, change.reservation.proven()
+    return larger, change.reservation.after_launch()
 
 
 def test_what_surely_was_not_reserved_is_reserved_for_who_joins() -> None:
     here = Agent(scalar("cpus", 4), scalar("mem", 400), scalar("disk", 10))
     larger, held = grown_in_vain(here)
-    found = join(owner(larger), larger, "db-0", held, [larger.task("side")], here.pool())
+    found = place_in_running_executor(
+        owner(larger), larger, "db-0", held, [larger.task("side")], here.pool()
+    )
     assert isinstance(found, Placement), found
     assert [(r["name"], r["scalar"]["value"]) for r in found.reserve] == [("cpus", 1), ("mem", 72)]
     assert here.apply(found) == ["RESERVE"]
-    here.use(found.holding.cpus, found.holding.mem)
-    refused = join(owner(larger), larger, "db-0", held, [larger.task("side")], here.pool())
+    here.use(found.resources.cpus, found.resources.mem)
+    refused = place_in_running_executor(
+        owner(larger), larger, "db-0", held, [larger.task("side")], here.pool()
+    )
     assert isinstance(refused, Refusal), "no more than what is in doubt is reserved"
 
 
@@ -452,9 +470,9 @@ def test_an_instance_that_grew_in_vain_is_found_again_and_grows() -> None:
     here = Agent(scalar("cpus", 4), scalar("mem", 400), scalar("disk", 10))
     held = start(here, pod(task()))
     larger = pod(task(cpus=1.5))
-    vain = found_again(here, larger, held).reservation.proven()
+    vain = found_again(here, larger, held).reservation.after_launch()
     assert vain.confirmed
     found = found_again(here, larger, vain)
     assert [(r["name"], r["scalar"]["value"]) for r in found.reserve] == [("cpus", 1)]
     here.apply(found)
-    assert not changes(found_again(here, larger, found.reservation.proven()))
+    assert not changes(found_again(here, larger, found.reservation.after_launch()))

@@ -9,8 +9,8 @@ from holdfast.core.plans.derive_all import all_plans
 from holdfast.core.plans.derive_decommission import decommission_plan
 from holdfast.core.plans.derive_recovery import recovery_plan
 from holdfast.core.records.overrides import Canary, PlanOverrides
-from holdfast.core.records.plan import Plan, Status
-from holdfast.core.records.pods import Pod, surplus
+from holdfast.core.records.plan import Plan, PlanStatus
+from holdfast.core.records.pods import Pod, surplus_instances
 from holdfast.core.records.reservations import Reservation, Volume
 from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
@@ -40,7 +40,7 @@ SERVICE = ServiceSpec("s", "root", "p", "z:1", (HELLO, WORLD), DEPLOY, plans=(UP
 
 def pod(name: str, state: TaskState = TaskState.RUNNING, **facts: Any) -> Pod:
     type_, _, index = name.rpartition("-")
-    task = Task("t", f"{name}-t", "new", state, ready=True, reached="new", **facts)
+    task = Task("t", f"{name}-t", "new", state, ready=True, goal_reached_under="new", **facts)
     return Pod(type_, int(index), tasks=(task,))
 
 
@@ -56,10 +56,10 @@ def situation(
         service=service,
         target_id="new",
         pods={pod.name: pod for pod in pods},
-        orders=orders or {},
-        target=lambda _: lambda config, task=None: config == "new",
+        plan_overrides=orders or {},
+        compare_with_target=lambda _: lambda config, task=None: config == "new",
         spec_of=lambda pod: service.pod(pod.type),
-        deployed_tasks=lambda pod: ("t",) if pod.deployed else (),
+        deployed_tasks=lambda pod: ("t",) if pod.deployed_config_id else (),
         reasons=reasons or {},
         errors=errors,
         updating=updating,
@@ -68,7 +68,7 @@ def situation(
     )
 
 
-def steps(plan: Plan) -> dict[str, Status]:
+def steps(plan: Plan) -> dict[str, PlanStatus]:
     return {step.name: step.status for step in plan.steps()}
 
 
@@ -84,14 +84,14 @@ def test_deploy() -> None:
     plan = deploy_plan(situation(pod("hello-0"), reasons={"hello-0": "a", "hello-1": "b"}))
     assert [phase.name for phase in plan.phases] == ["hello", "world"]
     assert steps(plan) == {
-        "hello-0:[t]": Status.COMPLETE,
-        "hello-1:[t]": Status.PENDING,
-        "world-0:[t]": Status.PENDING,
+        "hello-0:[t]": PlanStatus.COMPLETE,
+        "hello-1:[t]": PlanStatus.PENDING,
+        "world-0:[t]": PlanStatus.PENDING,
     }
     assert [step.message for step in plan.steps()] == ["", "b", ""]
-    assert plan.status is Status.IN_PROGRESS
+    assert plan.status is PlanStatus.IN_PROGRESS
     refused = deploy_plan(situation(pod("hello-0"), errors=("no",)))
-    assert (refused.status, refused.errors) == (Status.ERROR, ("no",))
+    assert (refused.status, refused.errors) == (PlanStatus.ERROR, ("no",))
 
 
 def test_update_takes_the_place_and_the_name_of_deploy_after_the_first_deployment() -> None:
@@ -129,11 +129,11 @@ def test_orders_about_another_configuration_are_void() -> None:
         about="new",
     )
     now = deploy_plan(situation(orders={"deploy": orders}))
-    assert steps(now)["hello-0:[t]"] is Status.COMPLETE
+    assert steps(now)["hello-0:[t]"] is PlanStatus.COMPLETE
     assert [step.held for step in now.steps()] == [False, True, False]
     assert [phase.interrupted for phase in now.phases] == [False, True]
     then = deploy_plan(situation(orders={"deploy": replace(orders, about="old")}))
-    assert steps(then)["hello-0:[t]"] is Status.PENDING
+    assert steps(then)["hello-0:[t]"] is PlanStatus.PENDING
     assert not any(step.held for step in then.steps())
     assert [phase.interrupted for phase in then.phases] == [False, True], "until it is continued"
 
@@ -144,7 +144,7 @@ def test_recovery_has_a_phase_for_each_instance_that_is_not_well() -> None:
     )
     assert [phase.name for phase in plan.phases] == ["hello-0:[t]"]
     assert plan.strategy is Strategy.PARALLEL
-    assert recovery_plan(situation(pod("hello-0"))).status is Status.COMPLETE
+    assert recovery_plan(situation(pod("hello-0"))).status is PlanStatus.COMPLETE
 
 
 def test_recovery_and_its_phases_can_be_interrupted() -> None:
@@ -155,28 +155,28 @@ def test_recovery_and_its_phases_can_be_interrupted() -> None:
     ):
         plan = recovery_plan(situation(ill, orders={"recovery": orders}))
         assert plan.candidates() == ()
-        assert plan.status is Status.WAITING
+        assert plan.status is PlanStatus.WAITING
 
 
 def test_recovery_of_a_replaced_instance_owes_all_that_was_deployed() -> None:
-    replaced = Pod("hello", 0, deployed="new")
-    assert steps(recovery_plan(situation(replaced))) == {"hello-0:[t]": Status.PENDING}
-    assert steps(deploy_plan(situation(replaced)))["hello-0:[t]"] is Status.COMPLETE
+    replaced = Pod("hello", 0, deployed_config_id="new")
+    assert steps(recovery_plan(situation(replaced))) == {"hello-0:[t]": PlanStatus.PENDING}
+    assert steps(deploy_plan(situation(replaced)))["hello-0:[t]"] is PlanStatus.COMPLETE
 
 
 def test_custom_plan_waits_to_be_started() -> None:
     (backup,) = (p for p in all_plans(situation(pod("hello-0"))) if p.name == "backup")
-    assert (backup.status, backup.candidates()) == (Status.WAITING, ())
+    assert (backup.status, backup.candidates()) == (PlanStatus.WAITING, ())
     started = {"backup": PlanOverrides("backup", run=1)}
     (backup,) = (p for p in all_plans(situation(orders=started)) if p.name == "backup")
-    assert backup.status is Status.PENDING
+    assert backup.status is PlanStatus.PENDING
     assert [step.name for step in backup.candidates()] == ["world-0:[t]"]
 
 
 def test_decommission_takes_unknown_types_first_then_the_last_pods_from_the_top() -> None:
     names = ["hello-0", "hello-2", "hello-3", "world-1", "zoo-0", "ant-0", "ant-1"]
     pods = [pod(name) for name in names]
-    assert [p.name for p in surplus(SERVICE, {p.name: p for p in pods})] == [
+    assert [p.name for p in surplus_instances(SERVICE, {p.name: p for p in pods})] == [
         "ant-1", "ant-0", "zoo-0", "world-1", "hello-3", "hello-2",
     ]  # fmt: skip
 
@@ -190,11 +190,11 @@ def test_decommission_steps() -> None:
     assert [step.name for step in plan.steps()] == [
         "kill-hello-2-t", "unreserve-did", "unreserve-rid", "erase-hello-2",
     ]  # fmt: skip
-    assert plan.steps()[0].status is Status.IN_PROGRESS
+    assert plan.steps()[0].status is PlanStatus.IN_PROGRESS
     assert plan.strategy is Strategy.SERIAL
     for orders in (
         PlanOverrides("decommission", interrupted=True),
         PlanOverrides("decommission", phases=frozenset({"hello-2"})),
     ):
         stopped = decommission_plan(situation(leaving, orders={"decommission": orders}))
-        assert stopped.status is Status.WAITING
+        assert stopped.status is PlanStatus.WAITING

@@ -2,9 +2,9 @@
 
 import pytest
 
-from holdfast.core import orders as od
-from holdfast.core.instances.availability import PATIENCE_SECONDS
-from holdfast.core.records.plan import Status
+from holdfast.core import operator_commands as od
+from holdfast.core.instances.availability import START_TIMEOUT_SECONDS
+from holdfast.core.records.plan import PlanStatus
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ReadinessCheckSpec, Strategy
 from tests.unit.core.test_plan_engine import DATA, build, changed, deployed, task
@@ -21,20 +21,20 @@ def failing(count: int = 2, crashes: int = 3) -> World:
     last = f"db-{count - 1}"
     world.behaviour[f"{last}-node"] = FAILS
     world.end(f"{last}-node")
-    world.until(lambda: world.task(last, "node").failures == crashes)
+    world.until(lambda: world.task(last, "node").failure_count == crashes)
     world.forget()
     return world
 
 
 def test_an_update_reaches_the_instance_that_crashes_first_and_at_once() -> None:
     world = failing()
-    assert world.task("db-1", "node").not_before > world.now + 5
+    assert world.task("db-1", "node").backoff_ends_at > world.now + 5
     world.behaviour.clear()
     world.start(changed(build(NODE, count=2), cmd="repaired"))
     world.settle(3)
     assert world.names_launched() == ["db-1-node"]
     assert not world.killed, "what serves runs on until the other one is well"
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert world.names_launched() == ["db-1-node", "db-0-node"]
 
 
@@ -58,7 +58,7 @@ def test_one_crash_does_not_change_the_order_of_an_update() -> None:
     world.end("db-2-node")
     world.settle(3)
     assert versions(world) == ["new", "run node", "run node"]
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
 
 
 def test_what_ran_well_once_is_not_given_a_definition_that_fails() -> None:
@@ -69,7 +69,7 @@ def test_what_ran_well_once_is_not_given_a_definition_that_fails() -> None:
     world.until(lambda: bool(world.plan().stopped))
     world.behaviour["db-2-node"] = FAILS
     world.end("db-2-node")
-    world.until(lambda: world.task("db-2", "node").failures == 3)
+    world.until(lambda: world.task("db-2", "node").failure_count == 3)
     assert versions(world) == ["bad", "run node", "run node"]
     assert "former definition, because node of db-0 has failed" in reason(world, "db-2")
 
@@ -84,44 +84,44 @@ def test_an_instance_that_does_not_get_ready_is_changed_after_a_while() -> None:
     world.start(changed(spec, cmd="repaired"))
     world.settle(4)
     assert versions(world) == ["run node", "run node"], "it may get ready yet"
-    world.round(after=PATIENCE_SECONDS)
+    world.round(after=START_TIMEOUT_SECONDS)
     world.ready = True
     world.settle(4)
     assert versions(world) == ["run node", "repaired"]
     assert world.killed == ["db-1-node"]
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
 
 
 def test_while_the_plan_is_paused_it_starts_as_it_was_and_says_so() -> None:
     world = failing()
-    assert world.order(od.Verb.PLAN_INTERRUPT, "deploy") == 200
+    assert world.order(od.CommandVerb.PLAN_INTERRUPT, "deploy") == 200
     world.start(changed(build(NODE, count=2), cmd="repaired"))
     world.until(lambda: bool(world.launched))
     assert versions(world) == ["run node", "run node"]
     world.until(lambda: world.task("db-1", "node").dead)
     assert "former definition, because deploy is paused" in reason(world, "db-1")
-    assert world.order(od.Verb.POD_RESTART, "db-1") == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-1") == 200
     assert "former definition, because deploy is paused" in world.answer
     world.behaviour.clear()
-    assert world.order(od.Verb.PLAN_CONTINUE, "deploy") == 200
-    world.until(lambda: world.status() is Status.COMPLETE)
+    assert world.order(od.CommandVerb.PLAN_CONTINUE, "deploy") == 200
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert versions(world) == ["repaired", "repaired"]
 
 
 def test_a_canary_that_fails_says_who_lets_it_go() -> None:
     spec = build(NODE, count=2, strategy=Strategy.SERIAL_CANARY)
     world = World(spec, 2)
-    while world.status() is not Status.COMPLETE:
-        world.order(od.Verb.PLAN_CONTINUE, "deploy", phase="db")
+    while world.status() is not PlanStatus.COMPLETE:
+        world.order(od.CommandVerb.PLAN_CONTINUE, "deploy", phase="db")
         world.round()
     world.behaviour["db-1-node"] = FAILS
     world.end("db-1-node")
-    world.until(lambda: world.task("db-1", "node").failures == 3)
+    world.until(lambda: world.task("db-1", "node").failure_count == 3)
     world.behaviour.clear()
     world.start(changed(spec, cmd="repaired"))
     assert "`holdfast plan resume deploy db`" in reason(world, "db-1")
     for _ in range(2):
-        assert world.order(od.Verb.PLAN_CONTINUE, "deploy", phase="db") == 200
+        assert world.order(od.CommandVerb.PLAN_CONTINUE, "deploy", phase="db") == 200
     world.settle(2)
     assert versions(world) == ["run node", "repaired"]
 
@@ -134,7 +134,7 @@ def test_who_restarts_an_instance_while_an_update_waits_gets_what_he_changed() -
     world.start(changed(spec, cmd="new"))
     world.settle(3)
     assert not world.launched
-    assert world.order(od.Verb.POD_RESTART, "db-2", force=True) == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-2", force=True) == 200
     assert "former" not in world.answer
     world.settle(4)
     assert versions(world) == ["run node", "run node", "new"]
@@ -146,13 +146,13 @@ def test_nothing_waits_for_itself() -> None:
     world = deployed(spec)
     world.end("db-0-node")
     world.settle(6)
-    assert world.order(od.Verb.POD_RESTART, "db-1", force=True) == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-1", force=True) == 200
     world.settle(4)
     world.start(changed(spec, cmd="new"))
     world.settle(2)
     assert reason(world, "db-0").endswith("and db-1 has just been restarted")
-    world.until(lambda: "db-1" not in world.core.view(world.now).upkeep.down, rounds=60)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: "db-1" not in world.core.view(world.now).maintenance.down, rounds=60)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
 
 
 def test_where_all_fail_none_waits_for_another() -> None:
@@ -161,7 +161,7 @@ def test_where_all_fail_none_waits_for_another() -> None:
     world.behaviour["node"] = FAILS
     for index in range(3):
         world.end(f"db-{index}-node")
-    world.until(lambda: all(world.task(f"db-{n}", "node").failures > 2 for n in range(3)))
+    world.until(lambda: all(world.task(f"db-{n}", "node").failure_count > 2 for n in range(3)))
     world.behaviour.clear()
     world.start(changed(spec, cmd="repaired"))
     world.settle(5)
@@ -171,13 +171,15 @@ def test_where_all_fail_none_waits_for_another() -> None:
 def test_a_second_correction_reaches_what_fails_with_the_first() -> None:
     world = failing(count=3)
     world.start(changed(build(NODE, count=3), cmd="no better"))
-    world.until(lambda: world.task("db-2", "node").failures > 1 and "no better" in versions(world))
+    world.until(
+        lambda: world.task("db-2", "node").failure_count > 1 and "no better" in versions(world)
+    )
     assert versions(world) == ["run node", "run node", "no better"]
     world.behaviour.clear()
     world.start(changed(build(NODE, count=3), cmd="repaired"))
     world.settle(4)
     assert versions(world)[2] == "repaired"
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
 
 
 def test_one_that_cannot_even_be_launched_is_changed_first() -> None:
@@ -186,7 +188,7 @@ def test_one_that_cannot_even_be_launched_is_changed_first() -> None:
     world = deployed(spec)
     world.behaviour["db-1-node"] = CRASHES
     world.end("db-1-node")
-    world.until(lambda: world.task("db-1", "node").failures > 2)
+    world.until(lambda: world.task("db-1", "node").failure_count > 2)
     world.behaviour.clear()
     world.start(changed(spec, cmd="repaired"))
     world.settle(3)

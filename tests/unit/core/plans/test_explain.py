@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from holdfast.core.orders import Verb
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.service.model import SeccompSpec, VolumeSpec
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import World
@@ -27,7 +27,7 @@ def test_retired_volumes_that_take_the_room_are_told() -> None:
     world = World(service(1)).settle()
     world.agents["agent-1"].free_disk = 50.0
     (volume,) = world.volumes("db-0")
-    assert world.order(Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(CommandVerb.POD_REPLACE, "db-0") == 200
     world.settle()
     reason = world.core.view(world.now).explanations["db-0"].reason
     assert "retired volumes take 100 MB there" in reason
@@ -41,12 +41,12 @@ def test_the_way_to_room_names_all_volumes_that_are_still_there() -> None:
     world = World(replace(spec, pods=(pod,))).settle()
     world.agents["agent-1"].free_disk = 0.0
     small, large = sorted(world.volumes("db-0"), key=lambda volume: volume.size_mb)
-    assert world.order(Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(CommandVerb.POD_REPLACE, "db-0") == 200
     world.settle()
     reason = world.core.view(world.now).explanations["db-0"].reason
     assert f"destroy {small.id}`" in reason
     assert f"destroy {large.id}`" in reason
-    assert world.order(Verb.VOLUMES_DESTROY, small.id) == 200
+    assert world.order(CommandVerb.VOLUMES_DESTROY, small.id) == 200
     world.settle()
     reason = world.core.view(world.now).explanations["db-0"].reason
     assert f"take 100 MB there. To make room, type `holdfast volumes destroy {large.id}`," in reason

@@ -8,7 +8,7 @@ from benchmarks.in_memory import PODS_PER_AGENT
 from holdfast.core import events as ev
 from holdfast.core.pacing import SLICE
 from holdfast.core.plans.coordinator import PlanCoordinator
-from holdfast.core.plans.waiters import FEW, _may_be_better
+from holdfast.core.plans.waiters import MAX_WAITING_PER_RULE, _may_have_improved
 from holdfast.mesos.messages import TaskState
 from tests.unit.core import situations
 from tests.unit.core.situations import CHECK, NAME, Definition, report_all, status
@@ -28,13 +28,13 @@ def stopping(stepper):
 
 @pytest.fixture
 def decided(monkeypatch):
-    names, look_at = [], PlanCoordinator._look_at
+    names, look_at = [], PlanCoordinator._renew_decision
 
     def noted(self, rank, name, now):
         names.append(name)
         look_at(self, rank, name, now)
 
-    monkeypatch.setattr(PlanCoordinator, "_look_at", noted)
+    monkeypatch.setattr(PlanCoordinator, "_renew_decision", noted)
     return names
 
 
@@ -60,7 +60,7 @@ def test_an_open_question_keeps_the_line_waiting_and_does_not_empty_it(decided):
     decided.clear()
     stepper.tell([status(lost)])
     assert not stopping(stepper)
-    assert len(set(decided)) <= FEW + 1
+    assert len(set(decided)) <= MAX_WAITING_PER_RULE + 1
     stepper.tell([status(asked_about), ev.Tick()])
     assert stopping(stepper) == [0]
 
@@ -103,8 +103,8 @@ def test_one_that_is_overdue_stops_when_another_is_back():
 def test_that_is_also_so_if_one_of_another_type_fails_at_the_same_time():
     doubts, nobody = object(), frozenset()
     before = doubts, {"node-1": True}, nobody
-    assert _may_be_better(before, (doubts, {"proxy-0": True}, nobody))
-    assert not _may_be_better(before, (doubts, {"node-1": True, "proxy-0": True}, nobody))
+    assert _may_have_improved(before, (doubts, {"proxy-0": True}, nobody))
+    assert not _may_have_improved(before, (doubts, {"node-1": True, "proxy-0": True}, nobody))
 
 
 def test_the_reason_names_the_instance_that_is_unready_now():

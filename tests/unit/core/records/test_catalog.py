@@ -1,7 +1,7 @@
 """The listing of backups."""
 
-from holdfast.agent.backup.rules.trouble import Trouble
-from holdfast.core.records.catalog import Found, Place, Unread, listing
+from holdfast.agent.backup.rules.failure_codes import FailureCode
+from holdfast.core.records.catalog import BackupFolder, BackupListing, ListingGap, build_listing
 from tests.unit.made_up_backups import backup_of, manifest_of, snapshots_of
 
 
@@ -10,10 +10,10 @@ def test_incomplete_backups_are_listed_apart_and_the_latest_come_first():
     broken = snapshots_of(manifest_of("bbbbbbbb"), 20, complete=False)
     other = snapshots_of(manifest_of("cccccccc", "db-1"), 30)
 
-    found = listing(
+    found = build_listing(
         [
-            (Place("archive", "shop/db-0/nightly"), first + broken),
-            (Place("archive", "shop/db-1/nightly"), other),
+            (BackupFolder("archive", "shop/db-0/nightly"), first + broken),
+            (BackupFolder("archive", "shop/db-1/nightly"), other),
         ]
     )
 
@@ -22,7 +22,7 @@ def test_incomplete_backups_are_listed_apart_and_the_latest_come_first():
         ("aaaaaaaa", "db-0", "nightly"),
     ]
     assert found.backups[1].manifest == manifest_of("aaaaaaaa")
-    assert found.incomplete == (found.with_id("bbbbbbbb"),)
+    assert found.incomplete == (found.find_by_id("bbbbbbbb"),)
 
 
 def test_the_last_backup_of_a_replaced_volume_is_the_last_of_its_data():
@@ -32,14 +32,16 @@ def test_the_last_backup_of_a_replaced_volume_is_the_last_of_its_data():
         for at, (id_, volume) in enumerate(volumes.items())
     ]
 
-    assert Found(tuple(backups)).last_of_their_data() == {"bbbbbbbb", "dddddddd"}
+    assert BackupListing(tuple(backups)).ids_of_last_copies() == {"bbbbbbbb", "dddddddd"}
 
 
 def test_what_is_unread_is_told_once_for_all_its_instances():
-    unread = [Unread("archive", Trouble.UNREACHABLE, "no answer", f"db-{n}") for n in (0, 1)]
-    unread.append(Unread("second", Trouble.WRONG_PASSWORD, "wrong password"))
+    unread = [
+        ListingGap("archive", FailureCode.UNREACHABLE, "no answer", f"db-{n}") for n in (0, 1)
+    ]
+    unread.append(ListingGap("second", FailureCode.WRONG_PASSWORD, "wrong password"))
 
-    assert Found(unread=tuple(unread)).unreadable == {
+    assert BackupListing(gaps=tuple(unread)).gap_messages == {
         "archive": "db-0, db-1: no answer",
         "second": "wrong password",
     }

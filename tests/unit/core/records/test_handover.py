@@ -6,7 +6,7 @@ from math import inf
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.records.handover import why_in_doubt
+from holdfast.core.records.handover import why_records_unproven
 from holdfast.core.records.unrecorded import OFFERS_SECONDS, PROOF_SECONDS
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.state.seal import Handover, Seal
@@ -31,8 +31,8 @@ PROOF = Handover(SEAL, SEAL, written=100, asked=90)
     ],
 )
 def test_each_part_of_the_proof_is_needed(handover, why):
-    assert why_in_doubt(PROOF) is None
-    assert why in why_in_doubt(handover)
+    assert why_records_unproven(PROOF) is None
+    assert why in why_records_unproven(handover)
 
 
 def taken_over(handover):

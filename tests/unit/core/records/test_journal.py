@@ -6,11 +6,11 @@ import pytest
 
 from holdfast.api.context import STATUS
 from holdfast.core import effects as ef
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.effects import Reply
-from holdfast.core.errors import Outcome
-from holdfast.core.records.catalog import Found
-from holdfast.core.records.journal import KEPT, TEXT_LENGTH, Journal, journal_path
+from holdfast.core.errors import CommandOutcome
+from holdfast.core.records.catalog import BackupListing
+from holdfast.core.records.journal import JOURNAL_SIZE, MAX_TEXT_LENGTH, Journal, journal_path
 from holdfast.state.memory import MemoryStore
 from tests.commands import COMMAND_TYPES, reply_with
 from tests.unit.core.backups.saved import listed, saved
@@ -21,7 +21,11 @@ from tests.unit.made_up_backups import backup_of
 
 
 def given(number):
-    return "ann", od.RestartPod(f"pod-{number}").words(), reply_with(200, {"message": ""})
+    return (
+        "ann",
+        od.RestartPod(f"pod-{number}").journal_description(),
+        reply_with(200, {"message": ""}),
+    )
 
 
 # Written out, because they are the stored format.
@@ -40,7 +44,7 @@ STORED = {
     "backup times s": od.AskRestoreTimes("s", listed()),
     "backup delete s with failure": od.DeleteBackup("s", failure="locked"),
     "backup delete s with instance, last": od.DeleteBackup(
-        "s", "a", last="a", found=Found((backup_of("s"),))
+        "s", "a", last="a", found=BackupListing((backup_of("s"),))
     ),
     "backup change-password r": od.ChangePassword("r"),
     "backup change-password r with result": od.ChangePassword("r", result="done"),
@@ -74,16 +78,22 @@ STORED = {
 
 @pytest.mark.parametrize("what", STORED)
 def test_a_command_is_stored_in_these_words(what):
-    assert Journal().note("ann", STORED[what].words(), reply_with(200, {}), 1.0).what == what
+    assert (
+        Journal().append("ann", STORED[what].journal_description(), reply_with(200, {}), 1.0).what
+        == what
+    )
 
 
 def test_every_outcome_is_stored_as_the_status_that_the_api_answers():
-    stored = [Journal().note("", (), Reply("", each, {}), 1.0).status for each in Outcome]
-    assert stored == [STATUS[each] for each in Outcome] == [200, 208, 400, 404, 409]
+    stored = [Journal().append("", (), Reply("", each, {}), 1.0).status for each in CommandOutcome]
+    assert stored == [STATUS[each] for each in CommandOutcome] == [200, 208, 400, 404, 409]
 
 
 def test_every_verb_has_a_command_and_every_command_a_handler():
-    assert set(od.Verb) - set(COMMAND_TYPES) == {od.Verb.SERVICE_ADD, od.Verb.UPDATE_START}
+    assert set(od.CommandVerb) - set(COMMAND_TYPES) == {
+        od.CommandVerb.SERVICE_ADD,
+        od.CommandVerb.UPDATE_START,
+    }
     handled = dict(new_core(MemoryStore())._parts.commands._table())
     assert set(COMMAND_TYPES.values()) - set(handled) == {od.SetLeader, *get_args(od.DrillCommand)}
 
@@ -121,28 +131,30 @@ def test_values_of_parameters_are_nowhere_in_it() -> None:
 
 def test_it_never_grows_beyond_its_ring() -> None:
     journal = Journal()
-    paths = {journal_path(journal.note(*given(number), 1.0)) for number in range(2 * KEPT + 3)}
-    assert len(paths) == len(journal.entries) == KEPT
-    assert journal.entries[-1].number == 2 * KEPT + 2
+    paths = {
+        journal_path(journal.append(*given(number), 1.0)) for number in range(2 * JOURNAL_SIZE + 3)
+    }
+    assert len(paths) == len(journal.entries) == JOURNAL_SIZE
+    assert journal.entries[-1].number == 2 * JOURNAL_SIZE + 2
 
 
 def test_it_goes_on_where_it_was_in_whatever_order_it_is_read() -> None:
     journal = Journal()
-    for number in range(KEPT + 7):
-        journal.note(*given(number), float(number))
+    for number in range(JOURNAL_SIZE + 7):
+        journal.append(*given(number), float(number))
     again = Journal(sorted(journal.entries, key=journal_path))
     assert list(again.entries) == list(journal.entries)
-    assert again.note(*given(0), 1.0).number == KEPT + 7
+    assert again.append(*given(0), 1.0).number == JOURNAL_SIZE + 7
 
 
 def test_long_words_are_cut() -> None:
-    entry = Journal().note(
+    entry = Journal().append(
         "y" * 9999,
-        od.RestartPod("x" * 9999).words(),
+        od.RestartPod("x" * 9999).journal_description(),
         reply_with(404, {"message": "z" * 9999}),
         1.0,
     )
-    assert len(entry.text) == TEXT_LENGTH
+    assert len(entry.text) == MAX_TEXT_LENGTH
     assert len(entry.what) + len(entry.by) < 500
 
 

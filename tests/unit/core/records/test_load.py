@@ -7,7 +7,7 @@ import pytest
 from benchmarks import workload
 from benchmarks.in_memory import records_of, running
 from holdfast.core.records import load
-from holdfast.core.records.load import BadRecord, decoded_ahead, open_ledger
+from holdfast.core.records.load import BadRecord, open_ledger, predecode_record
 from holdfast.state.store import decode, encode
 
 SERVICE = workload.service(3)
@@ -18,7 +18,7 @@ def stored() -> dict[str, dict[str, Any]]:
 
 
 def ahead(records: dict[str, dict[str, Any]]) -> dict[str, dict[str, Any]]:
-    return {path: decoded_ahead(f"bench:{path}", data) for path, data in records.items()}
+    return {path: predecode_record(f"bench:{path}", data) for path, data in records.items()}
 
 
 def test_they_give_the_same_ledger_without_decoding_again(monkeypatch: pytest.MonkeyPatch) -> None:

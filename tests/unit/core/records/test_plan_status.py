@@ -6,12 +6,17 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from holdfast.core.records.plan import Phase, Plan, Status, Step, aggregate
+from holdfast.core.records.plan import Phase, Plan, PlanStatus, Step, aggregate_status
 from holdfast.service.model import Strategy
 
-ERROR, WAITING, DELAYED, PENDING = Status.ERROR, Status.WAITING, Status.DELAYED, Status.PENDING
-PREPARED, STARTING, STARTED = Status.PREPARED, Status.STARTING, Status.STARTED
-IN_PROGRESS, COMPLETE = Status.IN_PROGRESS, Status.COMPLETE
+ERROR, WAITING, DELAYED, PENDING = (
+    PlanStatus.ERROR,
+    PlanStatus.WAITING,
+    PlanStatus.DELAYED,
+    PlanStatus.PENDING,
+)
+PREPARED, STARTING, STARTED = PlanStatus.PREPARED, PlanStatus.STARTING, PlanStatus.STARTED
+IN_PROGRESS, COMPLETE = PlanStatus.IN_PROGRESS, PlanStatus.COMPLETE
 
 
 @pytest.mark.parametrize(
@@ -49,22 +54,25 @@ IN_PROGRESS, COMPLETE = Status.IN_PROGRESS, Status.COMPLETE
     ],
 )
 def test_aggregation(
-    children: list[Status], candidates: list[Status], interrupted: bool, expected: Status
+    children: list[PlanStatus],
+    candidates: list[PlanStatus],
+    interrupted: bool,
+    expected: PlanStatus,
 ) -> None:
-    assert aggregate(children, candidates, interrupted) is expected
+    assert aggregate_status(children, candidates, interrupted) is expected
 
 
 def test_a_status_for_every_combination() -> None:
-    for children in product(Status, repeat=3):
+    for children in product(PlanStatus, repeat=3):
         for candidates in (children, children[:1], children[1:], ()):
             for interrupted in (False, True):
-                status = aggregate(children, candidates, interrupted)
+                status = aggregate_status(children, candidates, interrupted)
                 assert (status is COMPLETE) == all(child is COMPLETE for child in children)
                 assert (status is ERROR) == (ERROR in children)
 
 
 def phase(
-    *statuses: Status,
+    *statuses: PlanStatus,
     strategy: Strategy = Strategy.SERIAL,
     per_pod: int = 1,
     held: tuple[int, ...] = (),
@@ -105,7 +113,7 @@ def test_steps_of_one_instance_follow_each_other_in_every_strategy(strategy: Str
 def test_canaries_are_let_go_one_by_one_and_the_rest_follows_the_second(
     strategy: Strategy, rest: list[int]
 ) -> None:
-    def at(*statuses: Status, held: tuple[int, ...]) -> Phase:
+    def at(*statuses: PlanStatus, held: tuple[int, ...]) -> Phase:
         return phase(*statuses, strategy=strategy, held=held)
 
     nothing = at(PENDING, PENDING, PENDING, PENDING, held=(0, 1))
@@ -130,7 +138,7 @@ def test_an_interrupted_phase_takes_up_nothing() -> None:
     stopped = phase(COMPLETE, STARTING, PENDING, interrupted=True)
     assert candidates(stopped) == []
     assert stopped.status is WAITING
-    assert stopped.released() == ()
+    assert stopped.unblocked_steps() == ()
     assert phase(COMPLETE, interrupted=True).status is COMPLETE
 
 
@@ -185,7 +193,7 @@ STATUSES = st.sampled_from([PENDING, DELAYED, PREPARED, STARTING, STARTED, COMPL
     st.sets(st.integers(0, 5), max_size=2),
 )
 def test_candidates_are_open_let_go_and_first_of_their_instance(
-    statuses: list[Status], strategy: Strategy, per_pod: int, held: set[int]
+    statuses: list[PlanStatus], strategy: Strategy, per_pod: int, held: set[int]
 ) -> None:
     one = phase(*statuses, strategy=strategy, per_pod=per_pod, held=tuple(held))
     chosen = one.candidates()

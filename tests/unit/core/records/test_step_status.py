@@ -5,21 +5,21 @@ from typing import Any
 
 import pytest
 
-from holdfast.core.instances.replace import RESTARTED
-from holdfast.core.records.plan import Status
+from holdfast.core.instances.replace import RESTARTED_BY_OPERATOR
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import (
-    RESTART,
-    Aim,
-    SameConfig,
+    RESTART_RUN,
+    ConfigComparison,
+    StepAim,
     any_plan_tasks,
-    least,
+    is_instance_serving,
+    least_advanced,
     planned_tasks,
     recovery_status,
-    serves,
     step_status,
     task_status,
-    unwell,
+    tasks_to_recover,
 )
 from holdfast.core.records.task_records import Task
 from holdfast.mesos.messages import TaskState
@@ -36,7 +36,7 @@ from holdfast.service.model import (
 NOW = 1000.0
 
 
-def only(config: str) -> SameConfig:
+def only(config: str) -> ConfigComparison:
     """Only that configuration asks the same of the pod; `like-it` asks the same of each task."""
 
     def same(other: str, task: str | None = None, /) -> bool:
@@ -45,7 +45,7 @@ def only(config: str) -> SameConfig:
     return same
 
 
-DEPLOY = Aim(only("new"))
+DEPLOY = StepAim(only("new"))
 
 
 def spec(name: str = "t", goal: Goal = Goal.RUNNING, essential: bool = True) -> TaskSpec:
@@ -57,47 +57,63 @@ def task(state: TaskState = TaskState.RUNNING, name: str = "t", **facts: Any) ->
     return Task(name, f"id-{name}", state=state, **values)
 
 
-DONE = task(reached="new")
+DONE = task(goal_reached_under="new")
 
 
 @pytest.mark.parametrize(
     ("goal", "facts", "expected"),
     [
-        (Goal.RUNNING, None, Status.PENDING),
-        (Goal.RUNNING, task(TaskState.STAGING), Status.STARTING),
-        (Goal.RUNNING, task(TaskState.STARTING), Status.STARTING),
-        (Goal.RUNNING, task(ready=False), Status.STARTED),
-        (Goal.RUNNING, DONE, Status.COMPLETE),
+        (Goal.RUNNING, None, PlanStatus.PENDING),
+        (Goal.RUNNING, task(TaskState.STAGING), PlanStatus.STARTING),
+        (Goal.RUNNING, task(TaskState.STARTING), PlanStatus.STARTING),
+        (Goal.RUNNING, task(ready=False), PlanStatus.STARTED),
+        (Goal.RUNNING, DONE, PlanStatus.COMPLETE),
         # Once complete it stays so; recovery does the rest.
-        (Goal.RUNNING, replace(DONE, state=TaskState.FAILED), Status.COMPLETE),
-        (Goal.RUNNING, replace(DONE, state=TaskState.UNREACHABLE), Status.COMPLETE),
-        (Goal.RUNNING, task(TaskState.FAILED), Status.PENDING),
-        (Goal.RUNNING, task(TaskState.FAILED, not_before=NOW + 1), Status.DELAYED),
-        (Goal.RUNNING, task(TaskState.FAILED, not_before=NOW), Status.PENDING),
-        (Goal.RUNNING, task(TaskState.FINISHED), Status.PENDING),
+        (Goal.RUNNING, replace(DONE, state=TaskState.FAILED), PlanStatus.COMPLETE),
+        (Goal.RUNNING, replace(DONE, state=TaskState.UNREACHABLE), PlanStatus.COMPLETE),
+        (Goal.RUNNING, task(TaskState.FAILED), PlanStatus.PENDING),
+        (Goal.RUNNING, task(TaskState.FAILED, backoff_ends_at=NOW + 1), PlanStatus.DELAYED),
+        (Goal.RUNNING, task(TaskState.FAILED, backoff_ends_at=NOW), PlanStatus.PENDING),
+        (Goal.RUNNING, task(TaskState.FINISHED), PlanStatus.PENDING),
         # Under another configuration.
-        (Goal.RUNNING, task(config_id="old", reached="old"), Status.PENDING),
-        (Goal.RUNNING, task(config_id="old", reached="old", stopping=RESTARTED), Status.PREPARED),
-        (Goal.RUNNING, task(TaskState.FAILED, config_id="old", not_before=9e9), Status.PENDING),
+        (Goal.RUNNING, task(config_id="old", goal_reached_under="old"), PlanStatus.PENDING),
+        (
+            Goal.RUNNING,
+            task(config_id="old", goal_reached_under="old", stop_cause=RESTARTED_BY_OPERATOR),
+            PlanStatus.PREPARED,
+        ),
+        (
+            Goal.RUNNING,
+            task(TaskState.FAILED, config_id="old", backoff_ends_at=9e9),
+            PlanStatus.PENDING,
+        ),
         # It was well under this one, and then launched with another.
-        (Goal.RUNNING, task(config_id="old", reached="new"), Status.PENDING),
+        (Goal.RUNNING, task(config_id="old", goal_reached_under="new"), PlanStatus.PENDING),
         # An operator wants it launched anew.
-        (Goal.RUNNING, task(run=RESTART), Status.PENDING),
-        (Goal.RUNNING, task(run=RESTART, stopping=RESTARTED), Status.PREPARED),
-        (Goal.FINISH, task(ready=True), Status.STARTED),
-        (Goal.FINISH, task(TaskState.FINISHED, reached="new"), Status.COMPLETE),
-        (Goal.FINISH, task(TaskState.FINISHED, config_id="old", reached="old"), Status.PENDING),
+        (Goal.RUNNING, task(plan_run=RESTART_RUN), PlanStatus.PENDING),
+        (
+            Goal.RUNNING,
+            task(plan_run=RESTART_RUN, stop_cause=RESTARTED_BY_OPERATOR),
+            PlanStatus.PREPARED,
+        ),
+        (Goal.FINISH, task(ready=True), PlanStatus.STARTED),
+        (Goal.FINISH, task(TaskState.FINISHED, goal_reached_under="new"), PlanStatus.COMPLETE),
+        (
+            Goal.FINISH,
+            task(TaskState.FINISHED, config_id="old", goal_reached_under="old"),
+            PlanStatus.PENDING,
+        ),
         # Its pod has changed, and not what it does itself.
         (
             Goal.FINISH,
-            task(TaskState.FINISHED, config_id="like-it", reached="like-it"),
-            Status.COMPLETE,
+            task(TaskState.FINISHED, config_id="like-it", goal_reached_under="like-it"),
+            PlanStatus.COMPLETE,
         ),
-        (Goal.FINISH, task(config_id="like-it"), Status.STARTED),
-        (Goal.ONCE, task(TaskState.FAILED), Status.PENDING),
+        (Goal.FINISH, task(config_id="like-it"), PlanStatus.STARTED),
+        (Goal.ONCE, task(TaskState.FAILED), PlanStatus.PENDING),
     ],
 )
-def test_of_the_deploy_plan(goal: Goal, facts: Task | None, expected: Status) -> None:
+def test_of_the_deploy_plan(goal: Goal, facts: Task | None, expected: PlanStatus) -> None:
     assert task_status(spec(goal=goal), facts, DEPLOY, NOW) is expected
 
 
@@ -105,43 +121,58 @@ def test_of_the_deploy_plan(goal: Goal, facts: Task | None, expected: Status) ->
     ("goal", "facts", "first", "expected"),
     [
         # What runs already is done in the first run, and launched again in later ones.
-        (Goal.RUNNING, DONE, True, Status.COMPLETE),
-        (Goal.RUNNING, DONE, False, Status.PENDING),
-        (Goal.RUNNING, task(config_id="old", reached="old"), True, Status.PENDING),
+        (Goal.RUNNING, DONE, True, PlanStatus.COMPLETE),
+        (Goal.RUNNING, DONE, False, PlanStatus.PENDING),
+        (Goal.RUNNING, task(config_id="old", goal_reached_under="old"), True, PlanStatus.PENDING),
         # What ended before is run in every run.
-        (Goal.ONCE, task(TaskState.FINISHED, reached="new"), True, Status.PENDING),
-        (Goal.ONCE, task(TaskState.FINISHED, reached="new", run="b/2"), False, Status.COMPLETE),
-        (Goal.ONCE, task(TaskState.STAGING, run="b/2"), False, Status.STARTING),
-        (Goal.ONCE, task(TaskState.RUNNING, run="other/1"), True, Status.PENDING),
+        (Goal.ONCE, task(TaskState.FINISHED, goal_reached_under="new"), True, PlanStatus.PENDING),
+        (
+            Goal.ONCE,
+            task(TaskState.FINISHED, goal_reached_under="new", plan_run="b/2"),
+            False,
+            PlanStatus.COMPLETE,
+        ),
+        (Goal.ONCE, task(TaskState.STAGING, plan_run="b/2"), False, PlanStatus.STARTING),
+        (Goal.ONCE, task(TaskState.RUNNING, plan_run="other/1"), True, PlanStatus.PENDING),
     ],
 )
-def test_of_a_plan_of_the_operators(goal: Goal, facts: Task, first: bool, expected: Status) -> None:
-    aim = Aim(only("new"), run="b/1" if first else "b/2", first_run=first)
+def test_of_a_plan_of_the_operators(
+    goal: Goal, facts: Task, first: bool, expected: PlanStatus
+) -> None:
+    aim = StepAim(only("new"), run="b/1" if first else "b/2", first_run=first)
     assert task_status(spec(goal=goal), facts, aim, NOW) is expected
 
 
 def test_a_step_is_as_far_as_its_last_task() -> None:
-    order = [Status.ERROR, Status.DELAYED, Status.PENDING, Status.PREPARED, Status.STARTING]
-    order += [Status.STARTED, Status.COMPLETE]
+    order = [
+        PlanStatus.ERROR,
+        PlanStatus.DELAYED,
+        PlanStatus.PENDING,
+        PlanStatus.PREPARED,
+        PlanStatus.STARTING,
+    ]
+    order += [PlanStatus.STARTED, PlanStatus.COMPLETE]
     for number, status in enumerate(order):
-        assert least(order[number:]) is status
-    assert least([]) is Status.COMPLETE
+        assert least_advanced(order[number:]) is status
+    assert least_advanced([]) is PlanStatus.COMPLETE
 
 
 POD = PodSpec("db", 1, (spec("a"), spec("b")))
 
 
 def test_step_of_an_instance_that_was_deployed_stays_complete() -> None:
-    replaced = Pod("db", 0, deployed="new")
+    replaced = Pod("db", 0, deployed_config_id="new")
 
-    def status(pod: Pod | None, deployed: tuple[str, ...], *tasks: str) -> Status:
+    def status(pod: Pod | None, deployed: tuple[str, ...], *tasks: str) -> PlanStatus:
         return step_status(POD, pod, tasks, DEPLOY, deployed, NOW)
 
-    assert status(None, (), "a") is Status.PENDING
-    assert status(replaced, ("a", "b"), "a", "b") is Status.COMPLETE
-    assert status(replaced, ("a",), "b") is Status.PENDING, "the plan did not have it then"
+    assert status(None, (), "a") is PlanStatus.PENDING
+    assert status(replaced, ("a", "b"), "a", "b") is PlanStatus.COMPLETE
+    assert status(replaced, ("a",), "b") is PlanStatus.PENDING, "the plan did not have it then"
     moved = replace(replaced, tasks=(task(TaskState.FAILED, "a", config_id="other"),))
-    assert status(moved, ("a", "b"), "a") is Status.PENDING, "it was launched with another since"
+    assert status(moved, ("a", "b"), "a") is PlanStatus.PENDING, (
+        "it was launched with another since"
+    )
 
 
 SERVER_AND_HELP = PodSpec(
@@ -151,7 +182,7 @@ ALL = {"a", "b", "help", "once"}
 
 
 def pod(**states: TaskState) -> Pod:
-    tasks = tuple(task(state, name, reached="new") for name, state in states.items())
+    tasks = tuple(task(state, name, goal_reached_under="new") for name, state in states.items())
     return Pod("db", 0, tasks=tasks)
 
 
@@ -160,7 +191,7 @@ RUNNING, FAILED = TaskState.RUNNING, TaskState.FAILED
 
 def test_what_is_to_be_recovered() -> None:
     def ill(pod: Pod, planned: set[str] = ALL, forced: tuple[str, ...] = ()) -> tuple[str, ...]:
-        return unwell(SERVER_AND_HELP, pod, planned, forced)
+        return tasks_to_recover(SERVER_AND_HELP, pod, planned, forced)
 
     assert ill(pod(a=RUNNING, b=RUNNING, help=RUNNING)) == ()
     assert ill(pod(a=FAILED, b=RUNNING, help=RUNNING)) == ("a", "b", "help")
@@ -171,31 +202,31 @@ def test_what_is_to_be_recovered() -> None:
     never = Pod("db", 0, tasks=(task(FAILED, "a"),))
     assert ill(never) == (), "it is being deployed"
     assert ill(never, forced=("a",)) == ("a",), "the operator took it from the deploy plan"
-    assert ill(Pod("db", 0, tasks=(task(FAILED, "a", run=RESTART),))) == ("a",)
+    assert ill(Pod("db", 0, tasks=(task(FAILED, "a", plan_run=RESTART_RUN),))) == ("a",)
 
 
 def test_an_instance_serves_while_its_essential_tasks_run() -> None:
-    assert serves(SERVER_AND_HELP, pod(a=RUNNING, b=RUNNING, help=FAILED), ALL)
-    assert not serves(SERVER_AND_HELP, pod(a=RUNNING, b=FAILED), ALL)
-    assert serves(SERVER_AND_HELP, pod(a=RUNNING, b=FAILED), {"a"})
-    assert not serves(SERVER_AND_HELP, pod(a=TaskState.STAGING), ALL)
+    assert is_instance_serving(SERVER_AND_HELP, pod(a=RUNNING, b=RUNNING, help=FAILED), ALL)
+    assert not is_instance_serving(SERVER_AND_HELP, pod(a=RUNNING, b=FAILED), ALL)
+    assert is_instance_serving(SERVER_AND_HELP, pod(a=RUNNING, b=FAILED), {"a"})
+    assert not is_instance_serving(SERVER_AND_HELP, pod(a=TaskState.STAGING), ALL)
     help_only = PodSpec("db", 1, (spec("help", essential=False),))
-    assert not serves(help_only, pod(help=FAILED), ALL)
+    assert not is_instance_serving(help_only, pod(help=FAILED), ALL)
 
 
 @pytest.mark.parametrize(
     ("facts", "expected"),
     [
-        (task(TaskState.UNREACHABLE), Status.PENDING),
-        (task(FAILED), Status.PENDING),
-        (task(FAILED, not_before=NOW + 1), Status.DELAYED),
-        (task(stopping=RESTARTED), Status.PREPARED),
-        (task(TaskState.STAGING), Status.STARTING),
-        (task(ready=False), Status.STARTED),
-        (task(), Status.COMPLETE),
+        (task(TaskState.UNREACHABLE), PlanStatus.PENDING),
+        (task(FAILED), PlanStatus.PENDING),
+        (task(FAILED, backoff_ends_at=NOW + 1), PlanStatus.DELAYED),
+        (task(stop_cause=RESTARTED_BY_OPERATOR), PlanStatus.PREPARED),
+        (task(TaskState.STAGING), PlanStatus.STARTING),
+        (task(ready=False), PlanStatus.STARTED),
+        (task(), PlanStatus.COMPLETE),
     ],
 )
-def test_recovery(facts: Task, expected: Status) -> None:
+def test_recovery(facts: Task, expected: PlanStatus) -> None:
     assert recovery_status(Pod("db", 0, tasks=(facts,)), ["t"], NOW) is expected
 
 

@@ -5,14 +5,19 @@ from typing import Any
 
 import pytest
 
-from holdfast.core.instances.replace import RESTARTED
+from holdfast.core.instances.replace import RESTARTED_BY_OPERATOR
 from holdfast.core.records.causes import DRAINED
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.replacements import HISTORY, ReplacementHistory
+from holdfast.core.records.replacements import REPLACEMENT_HISTORY_CODEC, ReplacementHistory
 from holdfast.core.records.reservations import Reservation
 from holdfast.core.records.task_records import Task
-from holdfast.core.recovery.decision import Choice, RecoveryDecision, RecoveryInputs, verdict
-from holdfast.core.recovery.failure import Failure, FailureCause, failure_of
+from holdfast.core.recovery.decision import (
+    RecoveryChoice,
+    RecoveryDecision,
+    RecoveryInputs,
+    decide_recovery,
+)
+from holdfast.core.recovery.failure import FailureCause, InstanceFailure, failure_of
 from holdfast.mesos.messages import TaskState
 from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.service.model import Goal, PodSpec, TaskSpec, VolumeSpec
@@ -22,7 +27,7 @@ FORMAT = TaskSpec("format", Goal.ONCE, "finish", 0.5, 64)
 POLICY = ReplacementPolicy(timeout=100, delay=50, per_hour=2)
 SPEC = PodSpec("db", 3, (NODE, FORMAT), replacement=POLICY)
 HELD = Reservation("r", "agent-1", "h1", "10.0.0.1", None, None, {}, 1.0, 64.0, (), ())
-HIDDEN = Failure(FailureCause.UNREACHABLE, 1000.0, "h1", "agent-1", True)
+HIDDEN = InstanceFailure(FailureCause.UNREACHABLE, 1000.0, "h1", "agent-1", True)
 
 
 def pod(*tasks: Task) -> Pod:
@@ -30,11 +35,15 @@ def pod(*tasks: Task) -> Pod:
 
 
 def task(state: TaskState, name: str = "node", **changes: Any) -> Task:
-    return replace(Task(name, f"{name}-1", "c", state, since=1000.0, reached="c"), **changes)
+    return replace(
+        Task(name, f"{name}-1", "c", state, since=1000.0, goal_reached_under="c"), **changes
+    )
 
 
 def decided(**situation: Any) -> RecoveryDecision:
-    return verdict("db-0", SPEC, RecoveryInputs(**{"failures": {"db-0": HIDDEN}, **situation}))
+    return decide_recovery(
+        "db-0", SPEC, RecoveryInputs(**{"failures": {"db-0": HIDDEN}, **situation})
+    )
 
 
 LIVE = ("STAGING", "STARTING", "RUNNING", "KILLING")
@@ -62,24 +71,24 @@ def test_each_state_has_one_meaning(state: TaskState) -> None:
 
 
 def test_a_pause_after_failures_does_not_count() -> None:
-    failure = failure_of(pod(task(TaskState.FAILED, not_before=1300.0)), SPEC)
-    assert failure == Failure(FailureCause.DOWN, 1300.0, "h1", "agent-1", False)
+    failure = failure_of(pod(task(TaskState.FAILED, backoff_ends_at=1300.0)), SPEC)
+    assert failure == InstanceFailure(FailureCause.DOWN, 1300.0, "h1", "agent-1", False)
 
 
 def drained(**changes: Any) -> Task:
-    return task(TaskState.KILLED, message=DRAINED, launched=500.0, **changes)
+    return task(TaskState.KILLED, message=DRAINED, launched_at=500.0, **changes)
 
 
 def test_what_mesos_drained_is_drained_until_it_is_launched_again() -> None:
     ended = drained()
-    assert failure_of(pod(ended), SPEC) == Failure(
+    assert failure_of(pod(ended), SPEC) == InstanceFailure(
         FailureCause.DRAINED, 1000.0, "h1", "agent-1", False
     )
-    hidden = task(TaskState.UNREACHABLE, "format", reached=None)
-    assert failure_of(pod(ended, hidden), SPEC) == Failure(
+    hidden = task(TaskState.UNREACHABLE, "format", goal_reached_under=None)
+    assert failure_of(pod(ended, hidden), SPEC) == InstanceFailure(
         FailureCause.DRAINED, 1000.0, "h1", "agent-1", False
     )
-    later = task(TaskState.UNREACHABLE, "format", reached=None, launched=1001.0)
+    later = task(TaskState.UNREACHABLE, "format", goal_reached_under=None, launched_at=1001.0)
     found = failure_of(pod(ended, later), SPEC)
     assert found
     assert found.cause is FailureCause.UNREACHABLE
@@ -87,18 +96,18 @@ def test_what_mesos_drained_is_drained_until_it_is_launched_again() -> None:
     found = failure_of(pod(ended, gone), SPEC)
     assert found
     assert found.cause is FailureCause.MARKED_GONE
-    assert failure_of(pod(drained(stopping=RESTARTED)), SPEC) is None
+    assert failure_of(pod(drained(stop_cause=RESTARTED_BY_OPERATOR)), SPEC) is None
 
 
 def test_what_is_drained_is_waited_for_by_the_others_too() -> None:
     failures = {"db-0": HIDDEN, "db-1": replace(HIDDEN, cause=FailureCause.DRAINED)}
     found = decided(failures=failures, down={"db": ["db-0", "db-1"]})
-    assert (found.choice, found.deadline) == (Choice.WAIT, None)
+    assert (found.choice, found.deadline) == (RecoveryChoice.WAIT, None)
     assert "db-1 must be running again first" in found.reason
 
 
 def test_what_was_stopped_on_purpose_has_not_failed() -> None:
-    assert failure_of(pod(task(TaskState.KILLED, stopping=RESTARTED)), SPEC) is None
+    assert failure_of(pod(task(TaskState.KILLED, stop_cause=RESTARTED_BY_OPERATOR)), SPEC) is None
 
 
 def test_what_is_done_has_not_failed() -> None:
@@ -107,7 +116,7 @@ def test_what_is_done_has_not_failed() -> None:
     assert failure_of(pod(done, task(TaskState.RUNNING)), SPEC) is None
     failed = failure_of(pod(done, task(TaskState.FAILED, since=7.0)), SPEC)
     # Until its last task ended something of it ran.
-    assert failed == Failure(FailureCause.DOWN, 1000.0, "h1", "agent-1", False)
+    assert failed == InstanceFailure(FailureCause.DOWN, 1000.0, "h1", "agent-1", False)
 
 
 def test_what_has_no_place_has_not_failed() -> None:
@@ -115,8 +124,10 @@ def test_what_has_no_place_has_not_failed() -> None:
 
 
 def test_without_a_policy_it_waits_and_says_so() -> None:
-    found = verdict("db-0", replace(SPEC, replacement=None), RecoveryInputs({"db-0": HIDDEN}))
-    assert (found.choice, found.deadline) == (Choice.WAIT, None)
+    found = decide_recovery(
+        "db-0", replace(SPEC, replacement=None), RecoveryInputs({"db-0": HIDDEN})
+    )
+    assert (found.choice, found.deadline) == (RecoveryChoice.WAIT, None)
     assert "never comes back" in found.reason
     assert "`holdfast recover`" in found.reason
 
@@ -127,7 +138,7 @@ def test_it_is_told_whether_the_others_have_the_data_of_one_that_is_replaced() -
     for serving, others_fill in ((2, True), (1, False)):
         drained = replace(HIDDEN, cause=FailureCause.DRAINED)
         situation = RecoveryInputs({"db-0": drained}, serving={"db": serving})
-        told = verdict("db-0", spec, situation).reason
+        told = decide_recovery("db-0", spec, situation).reason
         assert "EMPTY volume" in told
         assert ("which the others fill" in told) == others_fill
 
@@ -135,13 +146,13 @@ def test_it_is_told_whether_the_others_have_the_data_of_one_that_is_replaced() -
 def test_an_agent_marked_gone_is_replaced_at_once_whatever_the_policy() -> None:
     gone = replace(HIDDEN, cause=FailureCause.MARKED_GONE)
     situation = RecoveryInputs({"db-0": gone}, disaster="all is lost", paused={"db-0"})
-    found = verdict("db-0", replace(SPEC, replacement=None), situation)
-    assert (found.choice, found.deadline) == (Choice.REPLACE, 1000.0)
+    found = decide_recovery("db-0", replace(SPEC, replacement=None), situation)
+    assert (found.choice, found.deadline) == (RecoveryChoice.REPLACE, 1000.0)
 
 
 def test_it_is_replaced_after_the_timeout() -> None:
     found = decided()
-    assert (found.choice, found.deadline) == (Choice.REPLACE, 1100.0)
+    assert (found.choice, found.deadline) == (RecoveryChoice.REPLACE, 1100.0)
     assert str(found) == (
         "db-0: replace: agent h1 is unreachable; it will have been down for 100 s"
     )
@@ -150,21 +161,25 @@ def test_it_is_replaced_after_the_timeout() -> None:
 @pytest.mark.parametrize(
     ("situation", "choice", "words"),
     [
-        ({"paused": {"db-0"}}, Choice.WAIT, "recovery is paused"),
-        ({"disaster": "much is lost"}, Choice.ASK, "disaster: much is lost"),
-        ({"down": {"db": ["db-0", "db-2"]}}, Choice.WAIT, "db-2 must be running again first"),
+        ({"paused": {"db-0"}}, RecoveryChoice.WAIT, "recovery is paused"),
+        ({"disaster": "much is lost"}, RecoveryChoice.ASK, "disaster: much is lost"),
+        (
+            {"down": {"db": ["db-0", "db-2"]}},
+            RecoveryChoice.WAIT,
+            "db-2 must be running again first",
+        ),
         (
             {
                 "failures": {"db-0": HIDDEN, "db-1": HIDDEN},
                 "down": {"db": ["db-0", "db-1"]},
             },
-            Choice.ASK,
+            RecoveryChoice.ASK,
             "db-1 failed, too: more than max-unavailable (1)",
         ),
-        ({"replacing": {"db": {"db-1"}}}, Choice.WAIT, "The replacement of db-1"),
+        ({"replacing": {"db": {"db-1"}}}, RecoveryChoice.WAIT, "The replacement of db-1"),
     ],
 )
-def test_what_stands_against_it(situation: Any, choice: Choice, words: str) -> None:
+def test_what_stands_against_it(situation: Any, choice: RecoveryChoice, words: str) -> None:
     found = decided(**situation)
     assert (found.choice, found.deadline) == (choice, None)
     assert words in found.reason
@@ -182,27 +197,34 @@ def test_what_stands_against_it(situation: Any, choice: Choice, words: str) -> N
 )
 def test_limits_put_it_off(history: ReplacementHistory, deadline: float, words: str) -> None:
     found = decided(history=history)
-    assert (found.choice, found.deadline) == (Choice.REPLACE, deadline)
+    assert (found.choice, found.deadline) == (RecoveryChoice.REPLACE, deadline)
     assert words in found.reason
 
 
 def test_history_forgets_what_is_an_hour_old() -> None:
     history = ReplacementHistory((0.0, 1000.0)).with_replacement(4000.0)
     assert history == ReplacementHistory((1000.0, 4000.0))
-    assert HISTORY.from_json(HISTORY.to_json(history)) == history
+    assert (
+        REPLACEMENT_HISTORY_CODEC.from_json(REPLACEMENT_HISTORY_CODEC.to_json(history)) == history
+    )
 
 
 @pytest.mark.parametrize(
     ("least", "serving", "choice"),
-    [(None, 2, Choice.ASK), (2, 1, Choice.ASK), (2, 2, Choice.REPLACE), (0, 0, Choice.REPLACE)],
+    [
+        (None, 2, RecoveryChoice.ASK),
+        (2, 1, RecoveryChoice.ASK),
+        (2, 2, RecoveryChoice.REPLACE),
+        (0, 0, RecoveryChoice.REPLACE),
+    ],
 )
-def test_no_policy_gives_up_the_only_copy(least: int, serving: int, choice: Choice) -> None:
+def test_no_policy_gives_up_the_only_copy(least: int, serving: int, choice: RecoveryChoice) -> None:
     node = replace(NODE, volumes=(VolumeSpec("data", 100),))
     spec = replace(SPEC, tasks=(node,), min_serving_copies=least)
     situation = RecoveryInputs({"db-0": HIDDEN}, serving={"db": serving})
-    found = verdict("db-0", spec, situation)
+    found = decide_recovery("db-0", spec, situation)
     assert found.choice is choice
-    assert ("only copy" in found.reason) is (choice is Choice.ASK)
+    assert ("only copy" in found.reason) is (choice is RecoveryChoice.ASK)
     down = replace(situation, failures={"db-0": replace(HIDDEN, cause=FailureCause.DOWN)})
-    waits = verdict("db-0", spec, down)
-    assert waits.choice is (Choice.WAIT if choice is Choice.ASK else choice)
+    waits = decide_recovery("db-0", spec, down)
+    assert waits.choice is (RecoveryChoice.WAIT if choice is RecoveryChoice.ASK else choice)

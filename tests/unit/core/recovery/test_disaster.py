@@ -4,16 +4,18 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.recovery.disaster import disaster
-from holdfast.core.recovery.failure import Failure, FailureCause
+from holdfast.core.recovery.disaster import describe_disaster
+from holdfast.core.recovery.failure import FailureCause, InstanceFailure
 from holdfast.service.failure_model import DisasterSpec
 
 SPEC = DisasterSpec(pods_percent=33, agents=3, window=600)
 
 
-def lost(*since: float, agents: int = 99, lost: bool = True) -> dict[str, Failure]:
+def lost(*since: float, agents: int = 99, lost: bool = True) -> dict[str, InstanceFailure]:
     return {
-        f"db-{n}": Failure(FailureCause.UNREACHABLE, at, f"h{n % agents}", f"a{n % agents}", lost)
+        f"db-{n}": InstanceFailure(
+            FailureCause.UNREACHABLE, at, f"h{n % agents}", f"a{n % agents}", lost
+        )
         for n, at in enumerate(since)
     }
 
@@ -35,17 +37,17 @@ def lost(*since: float, agents: int = 99, lost: bool = True) -> dict[str, Failur
         (lost(0, 0, 0, 0, lost=False), 4, False),  # crashes are no lost machines
     ],
 )
-def test_disaster(failures: dict[str, Failure], instances: int, is_one: bool) -> None:
-    assert (disaster(SPEC, failures, instances) is not None) == is_one
+def test_disaster(failures: dict[str, InstanceFailure], instances: int, is_one: bool) -> None:
+    assert (describe_disaster(SPEC, failures, instances) is not None) == is_one
 
 
 def test_what_an_operator_marked_gone_does_not_count() -> None:
     failures = lost(0, 0)
     failures["db-1"] = replace(failures["db-1"], cause=FailureCause.MARKED_GONE)
-    assert disaster(SPEC, failures, 3) is None
+    assert describe_disaster(SPEC, failures, 3) is None
 
 
 def test_it_says_what_is_lost() -> None:
-    assert disaster(SPEC, lost(0, 5, 6, agents=2), 9) == (
+    assert describe_disaster(SPEC, lost(0, 5, 6, agents=2), 9) == (
         "3 of 9 pod instances on 2 agents were lost within 600 s"
     )

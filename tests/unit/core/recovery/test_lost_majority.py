@@ -3,8 +3,8 @@
 import pytest
 
 from holdfast.api.routes.recover import recover_body
-from holdfast.core.recovery.decision import lost_majority
-from holdfast.core.recovery.failure import Failure, FailureCause
+from holdfast.core.recovery.decision import why_replacement_cannot_join
+from holdfast.core.recovery.failure import FailureCause, InstanceFailure
 from holdfast.ready_made import FILE, SERVICES
 from holdfast.service.load import load
 from tests.sampling import sample
@@ -61,8 +61,10 @@ def test_an_empty_instance_counts_as_lost_and_one_that_restarts_does_not():
         (FailureCause.DRAINED, True),
         (FailureCause.DOWN, False),
     ):
-        failures = {"db-0": Failure(cause=cause, since=0.0, agent_id="a", host="h", lost=is_lost)}
-        assert bool(lost_majority(spec, failures, {"db": {"db-1"}})) is is_lost
+        failures = {
+            "db-0": InstanceFailure(cause=cause, since=0.0, agent_id="a", host="h", lost=is_lost)
+        }
+        assert bool(why_replacement_cannot_join(spec, failures, {"db": {"db-1"}})) is is_lost
 
 
 @pytest.mark.parametrize(

@@ -6,11 +6,11 @@ from typing import Any
 from holdfast.api.routes.recover import recover_body
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.conditions.summary import conditions
-from holdfast.core.orders import Verb
-from holdfast.core.records.plan import Status
-from holdfast.core.recovery.decision import Choice
+from holdfast.core import operator_commands as od
+from holdfast.core.conditions.summary import all_conditions
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.plan import PlanStatus
+from holdfast.core.recovery.decision import RecoveryChoice
 from holdfast.mesos.messages import TaskState
 from holdfast.service.failure_model import DisasterSpec, ReplacementPolicy
 from holdfast.service.model import Goal, ServiceSpec
@@ -26,8 +26,10 @@ def databases(count: int = 3, **changes: Any) -> ServiceSpec:
     return build(task("node", volumes=DATA), count=count, placement=(UNIQUE_HOST,), **with_policy)
 
 
-def choices(world: World) -> dict[str, Choice]:
-    return {name: each.choice for name, each in world.core.view(world.now).verdicts.items()}
+def choices(world: World) -> dict[str, RecoveryChoice]:
+    return {
+        name: each.choice for name, each in world.core.view(world.now).recovery_decisions.items()
+    }
 
 
 def lost(world: World, name: str) -> int:
@@ -50,10 +52,10 @@ def is_replaced(world: World, name: str = "db-0") -> bool:
 def test_without_a_policy_it_waits_for_ever() -> None:
     world = deployed(databases(replacement=None), agents=4)
     lost(world, "db-0")
-    assert world.warnings == [str(world.core.view(world.now).verdicts["db-0"])]
+    assert world.warnings == [str(world.core.view(world.now).recovery_decisions["db-0"])]
     assert "never comes back" in world.warnings[0]
     world.settle(20, after=1000.0)
-    assert choices(world) == {"db-0": Choice.WAIT}
+    assert choices(world) == {"db-0": RecoveryChoice.WAIT}
     assert world.launched == []
     assert not is_replaced(world)
 
@@ -62,10 +64,10 @@ def test_one_without_volumes_waits_as_well_and_is_not_said_to_have_data() -> Non
     world = deployed(build(task("node"), count=1), agents=2)
     lost(world, "db-0")
     world.settle(20, after=1000.0)
-    assert choices(world) == {"db-0": Choice.WAIT}
+    assert choices(world) == {"db-0": RecoveryChoice.WAIT}
     view = world.core.view(world.now)
-    texts = view.verdicts["db-0"].reason, view.explanations["db-0"].reason
-    (found,) = (each for each in conditions(view) if each.remedies)
+    texts = view.recovery_decisions["db-0"].reason, view.explanations["db-0"].reason
+    (found,) = (each for each in all_conditions(view) if each.remedies)
     assert str(found.remedies[-1]) == "Start it on another agent: `holdfast pod replace db-0`"
     assert texts[1] == "it waits until agent host-1, which is unreachable, is back"
     assert not any("data" in text for text in texts)
@@ -78,11 +80,11 @@ def test_nothing_is_decided_or_proposed_once_it_is_uninstalled() -> None:
     before = world.core.view(world.now)
     assert before.disaster
     assert recover_body(before, world.now)["actions"]
-    assert world.order(Verb.PLAN_INTERRUPT, "recovery") == 200
-    assert world.order(Verb.UNINSTALL, "db") == 200
+    assert world.order(CommandVerb.PLAN_INTERRUPT, "recovery") == 200
+    assert world.order(CommandVerb.UNINSTALL, "db") == 200
     world.step()
     view = world.core.view(world.now)
-    assert (dict(view.verdicts), view.disaster) == ({}, None)
+    assert (dict(view.recovery_decisions), view.disaster) == ({}, None)
     assert recover_body(view, world.now)["actions"] == []
 
 
@@ -90,18 +92,18 @@ def test_it_is_replaced_once_the_timeout_is_over() -> None:
     world = deployed(databases(), agents=4)
     began = world.now
     number = lost(world, "db-0")
-    verdict = world.core.view(world.now).verdicts["db-0"]
-    assert (verdict.choice, verdict.deadline) == (Choice.REPLACE, world.now + 100)
+    verdict = world.core.view(world.now).recovery_decisions["db-0"]
+    assert (verdict.choice, verdict.deadline) == (RecoveryChoice.REPLACE, world.now + 100)
     assert world.warnings == []
     world.until(lambda: is_replaced(world))
     assert began + 100 <= world.now <= began + 102
     world.settle()
-    assert world.status("recovery") is Status.COMPLETE
+    assert world.status("recovery") is PlanStatus.COMPLETE
     assert host(world, "db-0") != number
     (left,) = world.core.ledger.retired.values()
     assert left.reason.text.startswith("replaced by policy: agent ")
     assert [task.state for task in left.tasks] == [TaskState.UNREACHABLE]
-    assert world.core.ledger.history.replacements
+    assert world.core.ledger.replacement_history.replacements
     assert choices(world) == {}
 
 
@@ -149,7 +151,7 @@ def test_a_new_scheduler_hears_mesos_before_it_replaces() -> None:
     world.start(databases())
     world.settle(100)
     assert not is_replaced(world)
-    assert world.status("recovery") is Status.COMPLETE
+    assert world.status("recovery") is PlanStatus.COMPLETE
 
 
 def test_nothing_is_replaced_before_mesos_has_answered() -> None:
@@ -180,11 +182,11 @@ def test_an_agent_marked_gone_is_given_up_at_once() -> None:
     gone.tasks.clear()
     assert is_replaced(world)
     world.settle()
-    assert world.status("recovery") is Status.COMPLETE
+    assert world.status("recovery") is PlanStatus.COMPLETE
     (left,) = world.core.ledger.retired.values()
     assert "and its volumes were marked gone in Mesos" in left.reason.text
     assert left.reservation.volumes
-    assert world.core.ledger.history.replacements == ()
+    assert world.core.ledger.replacement_history.replacements == ()
 
 
 def test_one_instance_of_a_type_at_a_time() -> None:
@@ -203,7 +205,7 @@ def test_more_than_may_be_down_is_for_the_operator() -> None:
     world = deployed(databases(count=7), agents=9)
     lost(world, "db-0")
     number = lost(world, "db-1")
-    assert choices(world) == {"db-0": Choice.ASK, "db-1": Choice.ASK}
+    assert choices(world) == {"db-0": RecoveryChoice.ASK, "db-1": RecoveryChoice.ASK}
     world.settle(300)
     assert not is_replaced(world)
     world.find(number)
@@ -217,18 +219,18 @@ def test_a_disaster_stops_it_and_ends_by_itself() -> None:
     view = world.core.view(world.now)
     assert view.disaster == "3 of 4 pod instances on 3 agents were lost within 600 s"
     assert any(text.startswith("disaster: 2 of 4 pod instances") for text in world.warnings)
-    assert {str(each) for each in view.verdicts.values()} <= set(world.warnings)
-    assert set(choices(world).values()) == {Choice.ASK}
+    assert {str(each) for each in view.recovery_decisions.values()} <= set(world.warnings)
+    assert set(choices(world).values()) == {RecoveryChoice.ASK}
     world.settle(300)
     assert not world.core.ledger.retired
     world.start(databases(count=4, max_unavailable=4))
     unanswered(world)
-    assert world.core.ledger.history.disaster is not None
+    assert world.core.ledger.replacement_history.disaster is not None
     for number in numbers[1:]:
         world.find(number)
     world.settle(2)
     assert world.core.view(world.now).disaster is None
-    ended = world.core.ledger.history.ended
+    ended = world.core.ledger.replacement_history.ended
     assert ended is not None
     assert "the disaster is over; automatic replacement is on again" in world.decisions
     world.until(lambda: is_replaced(world, "db-0"))
@@ -244,7 +246,7 @@ def test_an_agent_marked_gone_beside_a_lost_one_is_no_disaster() -> None:
     gone.tasks.clear()
     assert is_replaced(world, "db-1")
     assert not [text for text in world.decisions if "disaster" in text]
-    assert world.core.ledger.history.ended is None, "the policy need not wait after it"
+    assert world.core.ledger.replacement_history.ended is None, "the policy need not wait after it"
 
 
 def test_the_operator_replaces_also_in_a_disaster() -> None:
@@ -252,7 +254,7 @@ def test_the_operator_replaces_also_in_a_disaster() -> None:
     for name in ("db-0", "db-1"):
         lost(world, name)
     assert world.core.view(world.now).disaster
-    assert world.order(od.Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(od.CommandVerb.POD_REPLACE, "db-0") == 200
     world.settle()
     assert world.core.view(world.now).disaster is None
 
@@ -285,11 +287,11 @@ def test_a_crash_loop_is_no_reason_to_give_data_up() -> None:
 def test_paused_recovery_replaces_nothing() -> None:
     world = deployed(databases(), agents=4)
     lost(world, "db-0")
-    assert world.order(od.Verb.PLAN_INTERRUPT, "recovery") == 200
+    assert world.order(od.CommandVerb.PLAN_INTERRUPT, "recovery") == 200
     world.settle(300)
-    assert choices(world) == {"db-0": Choice.WAIT}
+    assert choices(world) == {"db-0": RecoveryChoice.WAIT}
     assert not is_replaced(world)
-    world.order(od.Verb.PLAN_CONTINUE, "recovery")
+    world.order(od.CommandVerb.PLAN_CONTINUE, "recovery")
     assert is_replaced(world)
 
 
@@ -305,18 +307,18 @@ def test_unreachable_under_another_name_is_no_new_failure() -> None:
 
 
 def order_recovery(world: World, *seen: str) -> int:
-    return world.order(od.Verb.RECOVER, "all", seen=tuple(seen))
+    return world.order(od.CommandVerb.RECOVER, "all", seen=tuple(seen))
 
 
 def test_all_that_is_broken_is_mended_at_one_word() -> None:
     world = deployed(databases(replacement=None), agents=7)
     for name in ("db-0", "db-1"):
         lost(world, name)
-    assert world.order(od.Verb.PLAN_INTERRUPT, "recovery") == 200
+    assert world.order(od.CommandVerb.PLAN_INTERRUPT, "recovery") == 200
     names = ["plan continue recovery", "pod replace db-0", "pod replace db-1"]
     assert order_recovery(world, *reversed(names)) == 200
     world.settle()
-    assert world.status("recovery") is Status.COMPLETE
+    assert world.status("recovery") is PlanStatus.COMPLETE
     assert sorted(world.names_launched()) == ["db-0-node", "db-1-node"]
     assert {left.reason.text for left in world.core.ledger.retired.values()} == {
         "replaced by the operator"
@@ -328,12 +330,12 @@ def test_what_is_down_within_reach_is_tried_again_and_not_replaced() -> None:
     world.behaviour = {"node": (TaskState.FAILED,)}
     world.end("db-0-node")
     world.settle(9)
-    assert world.task("db-0", "node").not_before > world.now
+    assert world.task("db-0", "node").backoff_ends_at > world.now
     world.behaviour = {}
     assert order_recovery(world, "pod restart db-0") == 409
     assert "needed now: nothing" in world.answer
     world.settle(12)
-    assert world.status("recovery") is Status.COMPLETE
+    assert world.status("recovery") is PlanStatus.COMPLETE
     assert not is_replaced(world)
 
 
@@ -361,7 +363,7 @@ def test_an_instance_that_is_down_is_given_up_with_its_agent() -> None:
     number = host(world, "db-0")
     agent = world.agents[f"agent-{number}"]
     world.end("db-0-node")
-    assert world.order(od.Verb.POD_RESTART, "db-0") == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-0") == 200
     task_id = world.task("db-0", "node").id
     agent.reachable = False
     world.settle()
@@ -378,7 +380,7 @@ def test_an_instance_that_is_down_is_given_up_with_its_agent() -> None:
     world._status(agent, task_id, TaskState.GONE_BY_OPERATOR, "SOURCE_MASTER")
     assert is_replaced(world)
     world.settle()
-    assert world.status("recovery") is Status.COMPLETE
+    assert world.status("recovery") is PlanStatus.COMPLETE
     assert host(world, "db-0") != number
 
 
@@ -397,7 +399,7 @@ def test_what_has_finished_waits_for_its_agent_while_more_is_to_be_launched_ther
     world._status(agent, task_id, TaskState.GONE_BY_OPERATOR, "SOURCE_MASTER")
     assert is_replaced(world)
     world.settle()
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
     assert host(world, "db-0") != number
     assert world.names_launched() == ["db-0-format", "db-0-format", "db-0-node"]
 
@@ -406,7 +408,7 @@ def test_what_is_finished_for_good_waits_for_no_agent() -> None:
     world = World(build(task("format", Goal.ONCE, volumes=DATA)), agents=2)
     world.behaviour = {"format": ENDS}
     world.settle()
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
     assert asked_when_lost(world, host(world, "db-0")) == []
 
 

@@ -7,9 +7,9 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.orders import Verb
-from holdfast.core.replicated.hanging import STUCK_SECONDS
-from holdfast.core.replicated.supply import why_no_new_volume, why_unusable
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.replicated.hanging_writes import STUCK_SECONDS
+from holdfast.core.replicated.supply import why_no_new_volume, why_volumes_unusable
 from holdfast.mesos.messages import InverseOffer, Unavailability
 from tests.simulation.parts.replicated.storage import Pool
 from tests.unit.core.replicated.test_conversions import deployed
@@ -31,12 +31,13 @@ def fill(world, patch):
 def test_a_pool_that_is_not_marked_as_full_takes_no_attach_and_no_volume(world, monkeypatch):
     fill(world, monkeypatch)
     ledger = world.core.ledger
-    assert "is full" in why_unusable(ledger.replicas, world.pod("node-0"))
+    assert "is full" in why_volumes_unusable(ledger.replicas, world.pod("node-0"))
     assert "it is full" in why_no_new_volume(ledger.replicas, ledger.service.pods[0])
 
 
 @pytest.mark.parametrize(
-    ("verb", "more"), [(Verb.POD_PAUSE, {}), (Verb.POD_REPLACE, {"empty": ("node-0",)})]
+    ("verb", "more"),
+    [(CommandVerb.POD_PAUSE, {}), (CommandVerb.POD_REPLACE, {"empty": ("node-0",)})],
 )
 def test_a_command_stops_nothing_in_a_full_pool_without_force(world, monkeypatch, verb, more):
     fill(world, monkeypatch)
@@ -47,14 +48,16 @@ def test_a_command_stops_nothing_in_a_full_pool_without_force(world, monkeypatch
 
 
 def test_an_instance_is_resumed_in_a_full_pool(world, monkeypatch):
-    assert world.order(Verb.POD_PAUSE, "node-0") == 200
+    assert world.order(CommandVerb.POD_PAUSE, "node-0") == 200
     fill(world, monkeypatch)
-    assert world.order(Verb.POD_RESUME, "node-0") == 200
+    assert world.order(CommandVerb.POD_RESUME, "node-0") == 200
 
 
 def test_a_maintenance_waits_until_the_pool_has_room(world, monkeypatch):
     fill(world, monkeypatch)
-    assert world.order(Verb.MAINTENANCE_START, world.pod("node-0").reservation.hostname) == 200
+    assert (
+        world.order(CommandVerb.MAINTENANCE_START, world.pod("node-0").reservation.hostname) == 200
+    )
     assert not world.settle().killed
     assert "storage fast is full" in world.core.view(world.now).explanations["node-0"].reason
     monkeypatch.undo()
@@ -71,7 +74,7 @@ def test_a_maintenance_in_mesos_is_declined_in_a_full_pool(world, monkeypatch):
 
 def test_an_uninstall_cuts_off_a_task_that_does_not_end_and_names_its_host(world, monkeypatch):
     monkeypatch.setattr(world, "_kill", lambda task_id: None)
-    assert world.order(Verb.UNINSTALL, "db") == 200
+    assert world.order(CommandVerb.UNINSTALL, "db") == 200
     world.settle(rounds=10, after=STUCK_SECONDS / 12)
     assert len(world.cluster.images) == 2
     world.settle(rounds=20, after=10.0)

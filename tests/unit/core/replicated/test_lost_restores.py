@@ -6,8 +6,8 @@ import pytest
 
 from holdfast.agent.ceph.rules.claim import decode, image_name
 from holdfast.core.instances.availability import is_down
-from holdfast.core.orders import Verb
-from holdfast.core.records.plan import Status
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.replicated import runner, supply
 from holdfast.state.memory import MemoryStore
 from holdfast_executor.contract.replicated import replicated_mounts
@@ -33,7 +33,7 @@ def attach(world, name):
 
 def deployed(spec):
     world = Stored(spec, 4)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     for name in world.core.ledger.pods:
         attach(world, name)
     world.settle(25).forget()
@@ -67,14 +67,14 @@ def test_a_rebuilt_instance_waits_until_a_volume_is_named(formatted):
     assert (new in reason(world)) == formatted
     assert not any(each.destroy for each in world.core.ledger.replicas.volumes.values())
 
-    assert world.order(Verb.VOLUMES_RESTORE, former) == 200
+    assert world.order(CommandVerb.VOLUMES_RESTORE, former) == 200
     world.until(lambda: world.running() == {"db-0-server"})
     assert volume(world) == former
 
 
 def test_without_that_rule_it_starts_on_the_empty_volume(monkeypatch):
-    monkeypatch.setattr(runner, "hold_back", lambda ledger: ())
-    monkeypatch.setattr(supply, "was_being_filled", lambda *arguments: False)
+    monkeypatch.setattr(runner, "hold_doubtful_volumes", lambda ledger: ())
+    monkeypatch.setattr(supply, "was_restore_target", lambda *arguments: False)
     world, _, new = begun(formatted=True)
     rebuilt(world, model(svc_yml()))
     world.until(lambda: world.running() == {"db-0-server"})
@@ -94,10 +94,10 @@ def test_old_records_do_not_continue_with_a_volume_that_may_be_empty():
     world.store.commit(old)
     world.forget()
     world.start(spec)
-    assert world.order(Verb.POD_FAILOVER, "db-0", force=True) == 200
+    assert world.order(CommandVerb.POD_FAILOVER, "db-0", force=True) == 200
     assert not world.settle(30).launched
     assert f"`holdfast volumes forget {new}`" in reason(world)
-    assert world.order(Verb.VOLUMES_FORGET, new) == 200
+    assert world.order(CommandVerb.VOLUMES_FORGET, new) == 200
     world.until(lambda: world.launched)
     assert volume(world) == former
 

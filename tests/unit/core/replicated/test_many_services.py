@@ -1,7 +1,7 @@
 """The services of one framework share a storage, and each has only its own volumes."""
 
-from holdfast.core import orders as od
-from holdfast.core.orders import Verb
+from holdfast.core import operator_commands as od
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.service.hosted import Hosted
 from tests.unit.core.framework.test_scheduler import MultiWorld
 from tests.unit.core.replicated.with_storage import REPLICATED, WithStorage
@@ -26,7 +26,7 @@ def test_a_removal_destroys_only_the_volumes_of_that_service():
     assert (len(removed), len(kept), world.images()) == (2, 2, removed | kept)
     running = world.task_ids("/team/two")
 
-    assert world.command(Verb.UNINSTALL, "team", "team") == 200
+    assert world.command(CommandVerb.UNINSTALL, "team", "team") == 200
     world.until(lambda: "team" not in world.multi.view(world.now).services)
     assert world.images() == world.volumes_of("/team/two") == kept
     assert world.task_ids("/team/two") == running

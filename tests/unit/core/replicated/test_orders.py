@@ -12,10 +12,10 @@ from holdfast.agent.ceph.rules.fence import change_claim
 from holdfast.api.routes.storage_bodies import nearest_copy
 from holdfast.api.routes.volume_list import replicated_volumes
 from holdfast.core import events as ev
-from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.summary import conditions
-from holdfast.core.orders import Verb
-from holdfast.core.records.plan import Status
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.conditions.summary import all_conditions
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.replicated.runner import INSPECT_SECONDS
 from holdfast.service.model import CloneSpec
 from tests.simulation.parts.replicated import others
@@ -39,7 +39,9 @@ def with_volumes(*changes):
 
 def own(world, path="data"):
     known = world.core.ledger.replicas.volumes
-    return next(known[id_] for id_ in world.pod(POD).replicated if known[id_].path == path)
+    return next(
+        known[id_] for id_ in world.pod(POD).replicated_volume_ids if known[id_].path == path
+    )
 
 
 def image(world, id_):
@@ -51,7 +53,7 @@ def listed(world):
 
 
 def shown(world, code):
-    return [each for each in conditions(world.core.view(world.now)) if each.code is code]
+    return [each for each in all_conditions(world.core.view(world.now)) if each.code is code]
 
 
 def mark(world, id_, **changes):
@@ -74,7 +76,7 @@ def fail(monkeypatch, kind, silently=False):
 
 def with_snapshot(*changes):
     world = deployed(with_volumes(*changes))
-    assert world.order(Verb.VOLUMES_SNAPSHOT, POD, name="b") == 200
+    assert world.order(CommandVerb.VOLUMES_SNAPSHOT, POD, name="b") == 200
     world.settle(3).forget()
     return world
 
@@ -93,12 +95,12 @@ def test_only_the_latest_foreign_volume_is_recommended(monkeypatch):
     mark(before, "b", epoch=8)
     mark(before, "c", epoch=9, launch="receiver.")
     world = Stored(with_volumes({}), 3)
-    (found,) = shown(world.settle(30), Code.VOLUME_FOREIGN)
+    (found,) = shown(world.settle(30), ConditionCode.VOLUME_FOREIGN)
     for text in (found.text, reason(world, POD)):
         assert text.count("volumes restore") == text.count("volumes restore b`") == 1
         assert "Older or incomplete: a, c. To start it EMPTY, forget all" in text
     assert "OLDER than volume b" in listed(world)["a"]["reason"]
-    assert world.order(Verb.VOLUMES_RESTORE, "a") == 200
+    assert world.order(CommandVerb.VOLUMES_RESTORE, "a") == 200
     assert "OLDER than volume b" in world.answer
 
 
@@ -109,8 +111,8 @@ def test_a_wrong_clone_can_be_corrected(clone):
     assert "Correct `clone`" in reason(world.settle(30), POD)
     world.start(with_volumes({"clone": clone}))
     world.until(lambda: len(world.core.ledger.replicas.volumes) == 2)
-    assert world.pod(POD).hook == (None if clone else "create")
-    world.until(lambda: world.status() is Status.COMPLETE)
+    assert world.pod(POD).pending_hook == (None if clone else "create")
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert image(world, own(world).id).content.writes == (data if clone else [])
     assert len(world.core.ledger.replicas.volumes) == 2
 
@@ -131,20 +133,20 @@ def test_the_snapshots_of_one_name_return_together(has_both):
     data, wal = own(world), own(world, "wal")
     if not has_both:
         del image(world, wal.id).snapshots["b"]
-    assert world.order(Verb.VOLUMES_RESTORE, f"{data.id}@b") == 200
+    assert world.order(CommandVerb.VOLUMES_RESTORE, f"{data.id}@b") == 200
     assert (f"wal ({wal.id}) is NOT returned" in world.answer) != has_both
     world.until(lambda: world.launched)
     assert own(world).source.volume_id == data.id
     assert (own(world, "wal").id != wal.id) == has_both
-    assert world.order(Verb.VOLUMES_RESTORE, data.id, force=True) == 200
-    assert set(world.pod(POD).replicated) == {data.id, wal.id}
+    assert world.order(CommandVerb.VOLUMES_RESTORE, data.id, force=True) == 200
+    assert set(world.pod(POD).replicated_volume_ids) == {data.id, wal.id}
 
 
-@pytest.mark.parametrize("verb", [Verb.VOLUMES_RESTORE, Verb.POD_REPLACE])
+@pytest.mark.parametrize("verb", [CommandVerb.VOLUMES_RESTORE, CommandVerb.POD_REPLACE])
 def test_nothing_stops_for_a_volume_that_the_pool_would_refuse(world, verb):
     world.cluster.troubles[Trouble.UNFIT] = float("inf")
     target, more = POD, {"empty": (POD,)}
-    if verb is Verb.VOLUMES_RESTORE:
+    if verb is CommandVerb.VOLUMES_RESTORE:
         target, more = f"{own(world).id}@b", {}
     assert world.settle(30).order(verb, target, **more) == 409
     assert "takes no new volume" in world.answer
@@ -155,7 +157,7 @@ def test_nothing_stops_for_a_volume_that_the_pool_would_refuse(world, verb):
 def test_no_snapshot_is_copied_into_a_pool_without_room(world, monkeypatch):
     state = Pool.state
     monkeypatch.setattr(Pool, "state", lambda pool: replace(state(pool), free_mb=100))
-    assert world.order(Verb.VOLUMES_RESTORE, f"{own(world).id}@b") == 409
+    assert world.order(CommandVerb.VOLUMES_RESTORE, f"{own(world).id}@b") == 409
     assert "has 100 MB free" in world.answer
 
 
@@ -165,9 +167,11 @@ def test_to_forget_takes_a_destruction_back_unless_it_has_begun(world, monkeypat
     world.replace(POD)
     with monkeypatch.context() as patch:
         fail(patch, ask.Remove)
-        assert world.order(Verb.VOLUMES_DESTROY, former) == 200
+        assert world.order(CommandVerb.VOLUMES_DESTROY, former) == 200
         mark(world, former, removed=has_begun)
-        assert world.settle(30).order(Verb.VOLUMES_FORGET, former) == (409 if has_begun else 200)
+        assert world.settle(30).order(CommandVerb.VOLUMES_FORGET, former) == (
+            409 if has_begun else 200
+        )
     assert ("has begun, and cannot be undone" in world.answer) == has_begun
     assert listed(world.settle(60)).get(former, {}).get("state") == (
         None if has_begun else "foreign"
@@ -178,7 +182,7 @@ def test_a_forgotten_volume_without_an_image_is_not_found_again(world):
     former = own(world).id
     world.replace(POD)
     del world.cluster.images[image(world, former).name]
-    assert world.settle(30).order(Verb.VOLUMES_FORGET, former) == 200
+    assert world.settle(30).order(CommandVerb.VOLUMES_FORGET, former) == 200
     assert former not in listed(world)
     assert former not in listed(world.settle(60))
 
@@ -188,10 +192,10 @@ def test_a_copy_is_shown_and_holds_up_only_the_removal_of_its_original(world, mo
     world.replace(POD)
     other = own(world).id
     fail(monkeypatch, ask.Flatten, silently=True)
-    assert world.order(Verb.VOLUMES_RESTORE, f"{original}@b", force=True) == 200
+    assert world.order(CommandVerb.VOLUMES_RESTORE, f"{original}@b", force=True) == 200
     world.settle(30)
     for id_ in (original, other):
-        assert world.order(Verb.VOLUMES_DESTROY, id_) == 200
+        assert world.order(CommandVerb.VOLUMES_DESTROY, id_) == 200
     for _ in range(10):
         world.step(after=20)
     found = listed(world)
@@ -199,11 +203,11 @@ def test_a_copy_is_shown_and_holds_up_only_the_removal_of_its_original(world, mo
     assert found[own(world).id]["reason"] == f"it still copies from {original}"
     assert found[original]["reason"] == f"volume {own(world).id} still copies from it"
     world.step(after=3600)
-    assert not world.core.ledger.replicas.troubles
+    assert not world.core.ledger.replicas.failures
 
 
 def test_a_replacement_is_no_smaller_than_its_predecessor(world):
-    assert world.order(Verb.VOLUMES_GROW, POD, size=5000) == 200
+    assert world.order(CommandVerb.VOLUMES_GROW, POD, size=5000) == 200
     world.until(lambda: own(world).size_mb == 5000)
     world.core.ledger.put_sizes(dict.fromkeys(world.core.ledger.sizes))
     world.replace(POD)
@@ -213,20 +217,22 @@ def test_a_replacement_is_no_smaller_than_its_predecessor(world):
 def test_a_growth_that_fails_holds_up_no_snapshot_and_stays_shown(world, monkeypatch):
     fail(monkeypatch, ask.Grow)
     world.start(with_volumes({"size_mb": 900}))
-    (before,) = shown(world.settle(30), Code.VOLUME_CHANGE_FAILS)
-    assert world.order(Verb.VOLUMES_SNAPSHOT, POD, name="c") == 200
+    (before,) = shown(world.settle(30), ConditionCode.VOLUME_CHANGE_FAILS)
+    assert world.order(CommandVerb.VOLUMES_SNAPSHOT, POD, name="c") == 200
     assert "c" in image(world.settle(30), own(world).id).snapshots
-    assert [each.since for each in shown(world, Code.VOLUME_CHANGE_FAILS)] == [before.since]
-    assert world.order(Verb.VOLUMES_GROW, POD, size=512) == 409
+    assert [each.since for each in shown(world, ConditionCode.VOLUME_CHANGE_FAILS)] == [
+        before.since
+    ]
+    assert world.order(CommandVerb.VOLUMES_GROW, POD, size=512) == 409
     assert "set `size` to 512 there" in world.answer
     world.start(with_volumes({}))
-    assert not shown(world.settle(30), Code.VOLUME_CHANGE_FAILS)
+    assert not shown(world.settle(30), ConditionCode.VOLUME_CHANGE_FAILS)
 
 
 def test_a_paused_recovery_is_resumed_before_a_failover(world):
-    assert world.order(Verb.PLAN_INTERRUPT, "recovery") == 200
+    assert world.order(CommandVerb.PLAN_INTERRUPT, "recovery") == 200
     world.lose(world.agent_of_pod(POD).number)
-    (found,) = shown(world.settle(), Code.AGENT_UNREACHABLE)
+    (found,) = shown(world.settle(), ConditionCode.AGENT_UNREACHABLE)
     assert found.command == "holdfast plan resume recovery"
 
 
@@ -243,7 +249,7 @@ def test_a_corrected_clone_has_all_volumes_from_the_new_source():
             mark(SimpleNamespace(name=service, cluster=world.cluster), path, owner=owner)
     assert own(world.settle(30)).created
     world.start(cloning("whole"))
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert [own(world, path).source.service for path in PATHS] == ["whole", "whole"]
 
 
@@ -256,10 +262,10 @@ def test_no_empty_volume_takes_the_place_of_one_that_has_not_returned(forgotten)
     for number, id_ in enumerate(ids):
         mark(world, id_, launch=f"last{FORGOTTEN}" if number < forgotten else "last")
     rebuilt(world, spec)
-    assert world.settle(30).order(Verb.VOLUMES_RESTORE, ids[0]) == 200
+    assert world.settle(30).order(CommandVerb.VOLUMES_RESTORE, ids[0]) == 200
     assert f"`holdfast volumes restore {ids[1]}` brings it back" in reason(world.settle(30), POD)
     assert len(world.cluster.images) == 2
-    assert world.order(Verb.VOLUMES_RESTORE, ids[1]) == 200
+    assert world.order(CommandVerb.VOLUMES_RESTORE, ids[1]) == 200
     world.until(world.running)
     assert [own(world, path).id for path in PATHS] == ids
 
@@ -269,7 +275,7 @@ def test_old_records_destroy_no_volume_that_was_forgotten_since(world, monkeypat
     world.replace(POD)
     with monkeypatch.context() as patch:
         fail(patch, ask.Remove)
-        assert world.order(Verb.VOLUMES_DESTROY, former) == 200
+        assert world.order(CommandVerb.VOLUMES_DESTROY, former) == 200
         mark(world, former, launch=f"last{FORGOTTEN}")
         world.settle(30)
     assert listed(world.settle(60))[former]["state"] == "foreign"
@@ -281,9 +287,9 @@ def test_the_claim_of_a_deleted_image_of_another_installation_can_be_destroyed(w
     name = image(world.settle(30), "old").name
     owner = Pool(world.cluster).read_claim(name)[0].owner.framework_id
     del world.cluster.images[name]
-    assert world.settle(30).order(Verb.VOLUMES_FORGET, "old") == 200
+    assert world.settle(30).order(CommandVerb.VOLUMES_FORGET, "old") == 200
     assert f"destroy old --owner {owner}`" in world.answer
-    assert world.order(Verb.VOLUMES_DESTROY, "old", owner=owner) == 200
+    assert world.order(CommandVerb.VOLUMES_DESTROY, "old", owner=owner) == 200
     assert "old" not in listed(world.settle(60))
     assert name not in world.cluster.remembered
 
@@ -292,20 +298,20 @@ def test_the_claim_of_a_deleted_image_of_another_installation_can_be_destroyed(w
 def test_a_missing_volume_is_dated_from_its_loss_and_has_no_copy(world):
     lost = world.settle(600).now
     del world.cluster.images[image(world, own(world).id).name]
-    (found,) = shown(world.settle(30), Code.VOLUME_MISSING)
+    (found,) = shown(world.settle(30), ConditionCode.VOLUME_MISSING)
     assert found.since > lost
-    assert shown(world.settle(60), Code.VOLUME_MISSING)[0].since == found.since
+    assert shown(world.settle(60), ConditionCode.VOLUME_MISSING)[0].since == found.since
     assert "POOL" not in found.text
     assert nearest_copy(world.core.view(world.now), own(world)) == "it is missing there"
 
 
 def test_a_late_answer_does_not_hide_a_missing_volume(world):
-    assert world.order(Verb.VOLUMES_SNAPSHOT, POD, name="late") == 200
+    assert world.order(CommandVerb.VOLUMES_SNAPSHOT, POD, name="late") == 200
     late = world.withhold()
     del world.cluster.images[image(world, own(world).id).name]
     world.settle(30).step(*late)
     assert not own(world).take
-    assert shown(world, Code.VOLUME_MISSING)
+    assert shown(world, ConditionCode.VOLUME_MISSING)
 
 
 def test_the_storage_is_asked_again_at_once_after_a_late_answer(world):
@@ -316,7 +322,7 @@ def test_the_storage_is_asked_again_at_once_after_a_late_answer(world):
 
 def test_the_successor_of_a_forgotten_volume_has_a_later_epoch(world):
     former = own(world)
-    assert world.order(Verb.POD_REPLACE, POD, empty=(POD,)) == 200
-    assert world.order(Verb.VOLUMES_FORGET, former.id) == 200
-    world.until(lambda: world.pod(POD).replicated)
+    assert world.order(CommandVerb.POD_REPLACE, POD, empty=(POD,)) == 200
+    assert world.order(CommandVerb.VOLUMES_FORGET, former.id) == 200
+    world.until(lambda: world.pod(POD).replicated_volume_ids)
     assert own(world).epoch > former.epoch

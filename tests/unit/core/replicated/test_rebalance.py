@@ -5,7 +5,7 @@ from dataclasses import replace
 from immutables import Map
 
 from holdfast.agent.ceph.rules.state import HostCopy
-from holdfast.core.records.replicated import Replicas, StorageSeen
+from holdfast.core.records.replicated import ObservedStorage, Replicas
 from holdfast.service.model import NearReplica, ReplicatedVolumeSpec
 from tests.unit.api.replicated_pictures import POOL
 from tests.unit.core.moves.test_rebalance import UNIQUE, agents, moves, placed
@@ -20,11 +20,13 @@ def crowded(near):
     spec = replace(spec, tasks=tasks, replicated_volumes=(volume,))
     service = replace(view.service, pods=(spec,))
     pods = {
-        name: replace(pod, reservation=replace(pod.reservation, volumes=()), replicated=(name,))
+        name: replace(
+            pod, reservation=replace(pod.reservation, volumes=()), replicated_volume_ids=(name,)
+        )
         for name, pod in view.pods.items()
     }
     hosts = tuple(HostCopy(host, host[0], (), 1.0) for host in ("a1", "c2"))
-    seen = StorageSeen(replace(POOL, hosts=hosts, zones={"a": 1.0, "c": 1.0}), Map())
+    seen = ObservedStorage(replace(POOL, hosts=hosts, zones={"a": 1.0, "c": 1.0}), Map())
     replicas = Replicas(Map(), Map(fast=seen))
     configs = {"config-1": service}
     return replace(view, service=service, configs=configs, pods=pods, replicas=replicas)

@@ -12,8 +12,12 @@ import pytest
 
 from holdfast.agent.ceph.rules.attachment import Attachment, attachment_of
 from holdfast.agent.ceph.rules.claim import decode
-from holdfast.core.orders import Verb
-from holdfast.core.records.replicated import REPLICATED, VOLUME, volume_to_json
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.replicated import (
+    REPLICATED_FOLDER,
+    REPLICATED_VOLUME_CODEC,
+    volume_to_json,
+)
 from holdfast.state.memory import MemoryStore
 from holdfast_executor.contract.replicated import mounted_epochs
 from tests import releases
@@ -21,7 +25,7 @@ from tests.simulation.parts.replicated.storage import Image
 from tests.unit.core.replicated.test_instances import Stored, read
 
 RELEASED = json.loads((Path(releases.__file__).parent / "replicated-0.11.0.json").read_text())
-VOLUMES = {p: each for p, each in RELEASED["records"].items() if REPLICATED in p}
+VOLUMES = {p: each for p, each in RELEASED["records"].items() if REPLICATED_FOLDER in p}
 
 
 def test_claims_have_the_same_bytes():
@@ -44,7 +48,10 @@ def test_launches_have_the_same_options():
 def test_volumes_have_the_same_records():
     assert len(VOLUMES) == 4
     for record in VOLUMES.values():
-        assert json.loads(json.dumps(volume_to_json(VOLUME.from_json(record)))) == record
+        assert (
+            json.loads(json.dumps(volume_to_json(REPLICATED_VOLUME_CODEC.from_json(record))))
+            == record
+        )
 
 
 @pytest.mark.parametrize("name", ["node-0", "node-1"])
@@ -58,7 +65,7 @@ def test_an_instance_continues_on_its_volume(name):
     world.start(read())
     ((id_, epoch),) = mounted_epochs(world.pod(name).executor).items()
     world.step()
-    assert world.order(Verb.POD_FAILOVER, name, force=True) == 200
+    assert world.order(CommandVerb.POD_FAILOVER, name, force=True) == 200
     world.until(lambda: mounted_epochs(world.pod(name).executor or {}).get(id_, 0) > epoch)
     assert world.cluster.images.keys() == RELEASED["claims"].keys()
-    assert world.pod(name).replicated == (id_,)
+    assert world.pod(name).replicated_volume_ids == (id_,)

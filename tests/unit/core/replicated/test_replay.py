@@ -4,8 +4,8 @@ import pytest
 
 from holdfast.agent.ceph.rules.faults import Fault, StorageError
 from holdfast.core.events import StatusReceived
-from holdfast.core.orders import Verb
-from holdfast.core.records.plan import Status
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.plan import PlanStatus
 from holdfast.mesos.messages import TaskState, TaskStatus
 from tests.unit.core.replicated.test_instances import Stored, read
 
@@ -13,8 +13,8 @@ from tests.unit.core.replicated.test_instances import Stored, read
 @pytest.mark.parametrize(("fault", "agents"), [(Fault.REPLAYING, 1), (Fault.UNREACHABLE, 5)])
 def test_only_a_replay_is_waited_for_on_its_agent(fault, agents):
     world = Stored(read(), 7)
-    world.until(lambda: world.status() is Status.COMPLETE)
-    assert world.order(Verb.POD_FAILOVER, "node-0", force=True) == 200
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
+    assert world.order(CommandVerb.POD_FAILOVER, "node-0", force=True) == 200
     tried = []
     for _ in range(5):
         world.until(lambda: world.pod("node-0").has_live_tasks)

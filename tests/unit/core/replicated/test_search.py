@@ -10,9 +10,9 @@ from holdfast.agent.ceph.rules.attachment import Attachment
 from holdfast.agent.ceph.rules.claim import decode, image_name
 from holdfast.agent.ceph.rules.faults import Fault
 from holdfast.core import events as ev
-from holdfast.core.orders import Verb
-from holdfast.core.replicated.search import classes_of
-from holdfast.core.settings import USUAL
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.replicated.search import allowed_storage_classes
+from holdfast.core.settings import DEFAULT_CORE_SETTINGS
 from tests.simulation.parts.replicated.storage import Pool
 from tests.unit.core.backups.test_replicated import svc_yml, volume
 from tests.unit.core.replicated import test_lost_restores, with_storage
@@ -24,7 +24,7 @@ from tests.unit.service.definitions import model
 @pytest.fixture
 def world():
     world = deployed(model(svc_yml()))
-    world.conduct = replace(USUAL, storages={"fast": None, "other": None})
+    world.core_settings = replace(DEFAULT_CORE_SETTINGS, storages={"fast": None, "other": None})
     return world
 
 
@@ -53,7 +53,7 @@ def asked(monkeypatch):
 
 def test_only_the_classes_of_the_service_are_searched():
     classes = {"all": None, "own": {"team/db"}, "others": {"web"}}
-    assert classes_of("/team/db", classes) == {"all", "own"}
+    assert allowed_storage_classes("/team/db", classes) == {"all", "own"}
 
 
 def test_another_class_is_asked_once_and_only_after_lost_records(world, asked):
@@ -81,7 +81,7 @@ def test_while_a_class_is_away_the_instance_waits_for_it_or_for_a_choice(world, 
     assert not lose_records(world).launched
     assert "storage other cannot be used: down" in reason(world)
     assert f"`holdfast volumes restore {id_}`" in reason(world)
-    assert world.order(Verb.VOLUMES_RESTORE, id_) == 200
+    assert world.order(CommandVerb.VOLUMES_RESTORE, id_) == 200
     world.until(lambda: world.running() == {"db-0-server"})
     world.settle(30)
     failed.clear()
@@ -93,7 +93,7 @@ def forget_former(world):
     former = volume(world)
     world.replace("db-0")
     test_lost_restores.attach(world, "db-0")
-    assert world.order(Verb.VOLUMES_FORGET, former) == 200
+    assert world.order(CommandVerb.VOLUMES_FORGET, former) == 200
     world.settle(5)
     return former
 
@@ -112,7 +112,7 @@ def test_a_forgotten_volume_outlasts_lost_records_and_an_uninstall(world):
 def test_a_restore_takes_the_mark_away(world):
     former = forget_former(world)
     assert claim_of(world, former).is_forgotten
-    assert world.order(Verb.VOLUMES_RESTORE, former, force=True) == 200
+    assert world.order(CommandVerb.VOLUMES_RESTORE, former, force=True) == 200
     world.until(lambda: world.running() == {"db-0-server"} and volume(world) == former)
     assert not claim_of(world.settle(30), former).is_forgotten
 

@@ -5,8 +5,8 @@ from contextlib import contextmanager
 from datetime import UTC, datetime
 
 from holdfast.agent.backup.rules import steps, upkeep
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.manifest import SavedVolume
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.agent.backup.rules.work import Commands, Mode, Work
 
 FOLDER = "shop/db-0/nightly"
@@ -58,7 +58,7 @@ class Folder:
 
     def save(self, _file, tags, blocks):
         if self.is_full:
-            raise Failed("full", Trouble.FULL)
+            raise Failed("full", FailureCode.FULL)
         taken = list(blocks)
         self.changes += 1
         self.blocks |= set(taken) - self.index
@@ -71,7 +71,7 @@ class Folder:
     def read(self, snapshot, _file):
         for block in self.on_the_way(self.saved[snapshot][1]):
             if block in self.corrupt or block in self.needed() - self.blocks:
-                raise Failed("a block cannot be read", Trouble.DAMAGED)
+                raise Failed("a block cannot be read", FailureCode.DAMAGED)
             yield block
 
     def forget(self, snapshots):
@@ -81,7 +81,7 @@ class Folder:
 
     def prune(self):
         if not self.needed() <= self.index:
-            raise Failed("a backup lacks blocks", Trouble.DAMAGED)
+            raise Failed("a backup lacks blocks", FailureCode.DAMAGED)
         self.index &= self.needed()
         self.blocks &= self.needed()
 

@@ -7,9 +7,9 @@ import pytest
 
 from holdfast.agent.backup.rules import caveats, manifest
 from holdfast.agent.backup.rules.caveats import Caveat, Noticed
-from holdfast.agent.backup.rules.trouble import Failed
+from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core.records.catalog import Place, listing
+from holdfast.core.records.catalog import BackupFolder, build_listing
 from tests.unit.core.repository.fakes import DAY, Instance
 
 KEEP = {"last": 1}
@@ -181,7 +181,7 @@ def test_prune_knows_of_the_backups_of_the_other_sections_of_the_pod(db):
 def test_a_snapshot_that_somebody_made_by_hand_is_neither_listed_nor_tested_nor_removed(db):
     (backup,), id_ = db.backups(), db.own.save("mine", ["mine"], [b"a file"])
     assert backup.short_id in db.do(Mode.VERIFY)
-    found = listing([(Place("archive", db.own.folder), db.own.snapshots())])
+    found = build_listing([(BackupFolder("archive", db.own.folder), db.own.snapshots())])
     assert [each.id for each in (*found.backups, *found.incomplete)] == [backup.short_id]
     db.do(keep=KEEP)
     assert id_ in [each.short_id for each in db.backups()]

@@ -8,8 +8,8 @@ from contextlib import nullcontext
 import pytest
 
 from holdfast.agent.backup.rules import contents, damage, upkeep
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.manifest import SavedVolume
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.agent.backup.rules.work import Mode
 from tests.sampling import sample
 from tests.unit.core.repository.fakes import DAY, Instance
@@ -42,26 +42,26 @@ def header(name, owner=""):
 
 
 def test_data_without_its_manifest_is_no_backup(db):
-    db.failure = Failed("it was stopped", Trouble.STOPPED)
-    assert trouble(db) is Trouble.STOPPED
+    db.failure = Failed("it was stopped", FailureCode.STOPPED)
+    assert trouble(db) is FailureCode.STOPPED
     assert [each.complete for each in db.backups()] == [True, False]
     assert trouble(db, Mode.RESTORE) is trouble(db, Mode.RESTORE, backup_id="")
-    assert trouble(db, Mode.RESTORE) is Trouble.NO_SUCH_BACKUP
+    assert trouble(db, Mode.RESTORE) is FailureCode.NO_SUCH_BACKUP
 
 
 @pytest.mark.parametrize("mode", [Mode.BACK_UP, Mode.CHECK_BACKUP])
 def test_nothing_is_saved_of_half_a_restore_or_into_a_full_repository(db, mode):
     db.own.is_full = True
-    assert trouble(db, mode) is Trouble.FULL
+    assert trouble(db, mode) is FailureCode.FULL
     db.marked = True
-    assert trouble(db, mode) is Trouble.HALF_RESTORED
+    assert trouble(db, mode) is FailureCode.HALF_RESTORED
 
 
 @pytest.mark.parametrize("restore", ["load", "head"])
 @pytest.mark.parametrize("arrives", [[b"one"], [b"one", b"twx"], [b"one", b"two", b"more"]])
 def test_a_restore_of_other_bytes_fails_though_nothing_complains(db, arrives, restore):
     db.own.on_the_way = lambda _: arrives
-    assert trouble(db, Mode.RESTORE, restore=restore) is Trouble.DAMAGED
+    assert trouble(db, Mode.RESTORE, restore=restore) is FailureCode.DAMAGED
     assert db.marked
 
 
@@ -70,7 +70,7 @@ def test_a_backup_without_a_manifest_must_have_the_length_that_restic_names(db):
     db.do(Mode.RESTORE)
     assert db.filled == [bytes(600), b"rest"]
     db.own.on_the_way = lambda blocks: blocks[:1]
-    assert trouble(db, Mode.RESTORE) is Trouble.DAMAGED
+    assert trouble(db, Mode.RESTORE) is FailureCode.DAMAGED
 
 
 @pytest.mark.parametrize(
@@ -89,19 +89,19 @@ def test_a_backup_without_a_manifest_must_have_the_length_that_restic_names(db):
 def test_a_backup_without_a_manifest_is_known_by_its_beginning(db, first, today, read_by):
     as_before(db, first[:100], first[100:])
     if read_by is None:
-        assert trouble(db, Mode.CHECK_RESTORE, **today) is Trouble.UNSUPPORTED
+        assert trouble(db, Mode.CHECK_RESTORE, **today) is FailureCode.UNSUPPORTED
     else:
         db.do(Mode.RESTORE, **today)
         assert (db.filled_by, b"".join(db.filled)) == (read_by, first)
 
 
 def test_a_backup_is_read_by_its_own_method(db):
-    assert trouble(db, Mode.CHECK_RESTORE, command="", restore="") is Trouble.UNSUPPORTED
+    assert trouble(db, Mode.CHECK_RESTORE, command="", restore="") is FailureCode.UNSUPPORTED
     db.do(command="", restore="")
     db.do(Mode.RESTORE)
     assert db.filled_by == ""
     renamed = (SavedVolume("second", "files", 50),)
-    assert trouble(db, Mode.RESTORE, volumes=renamed) is Trouble.UNSUPPORTED
+    assert trouble(db, Mode.RESTORE, volumes=renamed) is FailureCode.UNSUPPORTED
 
 
 def test_the_check_before_a_restore_stores_nothing_and_judges_only_its_backup(db):
@@ -110,16 +110,18 @@ def test_the_check_before_a_restore_stores_nothing_and_judges_only_its_backup(db
     changes = db.own.changes
     db.own.blocks.remove(b"one")
     assert "can be restored" in db.do(Mode.CHECK_RESTORE)
-    assert trouble(db, Mode.CHECK_RESTORE, restore_check="false") is Trouble.RESTORE_REFUSED
+    assert trouble(db, Mode.CHECK_RESTORE, restore_check="false") is FailureCode.RESTORE_REFUSED
     first, saved = db.backups()[0].id, dict(db.own.saved)
-    assert trouble(db, Mode.CHECK_RESTORE, backup_id=first, source_service="b") is Trouble.DAMAGED
+    assert (
+        trouble(db, Mode.CHECK_RESTORE, backup_id=first, source_service="b") is FailureCode.DAMAGED
+    )
     assert db.own.changes == changes
-    assert trouble(db, Mode.CHECK_RESTORE, backup_id=first) is Trouble.DAMAGED
+    assert trouble(db, Mode.CHECK_RESTORE, backup_id=first) is FailureCode.DAMAGED
     assert db.own.saved == saved
 
 
 @pytest.mark.parametrize(
-    ("cause", "verified"), [(Trouble.COMMAND_FAILED, False), (Trouble.UNDECIDED, None)]
+    ("cause", "verified"), [(FailureCode.COMMAND_FAILED, False), (FailureCode.UNDECIDED, None)]
 )
 def test_only_what_speaks_against_a_backup_is_noted_by_a_test_restore(db, cause, verified):
     db.failure = Failed("why", cause)
@@ -224,7 +226,7 @@ def test_without_the_regular_check_nothing_is_read_until_a_test_restore_finds_da
     db.do(check_every=-1)
     assert db.own.parts_read == []
     db.own.corrupt.add(b"one")
-    assert trouble(db, Mode.VERIFY) is Trouble.DAMAGED
+    assert trouble(db, Mode.VERIFY) is FailureCode.DAMAGED
     db.do(check_every=-1)
     assert "is good" in db.do(Mode.VERIFY)
 
@@ -289,8 +291,8 @@ def test_another_installation_takes_no_logs_from_the_backups_of_this_one(db):
 
 
 def test_a_backup_that_broke_off_does_not_hold_up_prune(db):
-    db.failure = Failed("it was stopped", Trouble.STOPPED)
-    assert trouble(db) is Trouble.STOPPED
+    db.failure = Failed("it was stopped", FailureCode.STOPPED)
+    assert trouble(db) is FailureCode.STOPPED
     db.failure = None
     db.do(prune="prune")
     assert [each["notes"] for each in json.loads(db.asked[-1][1]["BACKUPS_KEPT"])] == [{}, {}]
@@ -306,29 +308,29 @@ def test_prune_never_gets_a_part_of_the_list(db):
 def test_a_backup_whose_after_fails_is_complete_fails_its_task_and_removes_nothing():
     instance = Instance()
     instance.do()
-    instance.failure = Failed("`after` ended with exit code 1", Trouble.COMMAND_FAILED)
+    instance.failure = Failed("`after` ended with exit code 1", FailureCode.COMMAND_FAILED)
     with pytest.raises(Failed, match="is complete, but `after` ended") as failed:
         instance.do(after="false", keep={"last": 1})
-    assert failed.value.trouble is Trouble.COMMAND_FAILED
+    assert failed.value.trouble is FailureCode.COMMAND_FAILED
     assert [each.complete for each in instance.backups()] == [True, True]
 
 
-@pytest.mark.parametrize("trouble", [Trouble.DENIED, Trouble.WRONG_PASSWORD])
+@pytest.mark.parametrize("trouble", [FailureCode.DENIED, FailureCode.WRONG_PASSWORD])
 def test_a_witness_of_another_user_is_passed_over_and_the_next_one_is_asked(trouble):
     def refuse(why):
         raise Failed("no", why)
 
     instance = Instance()
-    instance.repository("shop/index").snapshots = lambda: refuse(Trouble.DENIED)
+    instance.repository("shop/index").snapshots = lambda: refuse(FailureCode.DENIED)
     instance.repository("shop/db-1/nightly").snapshots = lambda: refuse(trouble)
-    with nullcontext() if trouble is Trouble.DENIED else pytest.raises(Failed):
+    with nullcontext() if trouble is FailureCode.DENIED else pytest.raises(Failed):
         instance.do(witnesses=("shop/index", "shop/db-1/nightly"))
-    assert len(instance.backups()) == (trouble is Trouble.DENIED)
+    assert len(instance.backups()) == (trouble is FailureCode.DENIED)
 
 
 def test_the_check_before_a_stop_asks_member_before_it_opens_the_repository():
     db = Instance()
-    assert trouble(db, Mode.CHECK_BACKUP, member="false") is Trouble.LEFT_TO_ANOTHER
+    assert trouble(db, Mode.CHECK_BACKUP, member="false") is FailureCode.LEFT_TO_ANOTHER
     assert not db.own.exists
     assert "may stop" in db.do(Mode.CHECK_BACKUP, member="true")
 

@@ -6,7 +6,13 @@ import random
 import pytest
 
 from holdfast.core.roles import election as rule
-from holdfast.core.roles.election import Answer, Election, with_answer, with_leader, with_running
+from holdfast.core.roles.election import (
+    Election,
+    RoleAnswer,
+    with_answer,
+    with_leader,
+    with_running_tasks,
+)
 from holdfast.core.roles.records import ROLES_PATH, elections_to_json, stored_elections
 
 YES, NO, SILENT = True, False, None
@@ -26,9 +32,9 @@ class Servers:
         self.leaders = set()
         for _ in range(seconds):
             self.now += 1.0
-            self.election = with_running(self.election, dict(self.tasks), self.now)
+            self.election = with_running_tasks(self.election, dict(self.tasks), self.now)
             for name, leads in self.answers.items():
-                answer = Answer(name, self.tasks[name], leads, self.ready[name])
+                answer = RoleAnswer(name, self.tasks[name], leads, self.ready[name])
                 self.election = with_answer(self.election, answer, self.now)
                 self.leaders.add(self.election.leader)
         return self.election.leader
@@ -49,10 +55,10 @@ def failed_over(ready=None):
 
 
 def test_nothing_is_known_before_all_were_asked():
-    election = with_running(Election(), {"a": "a", "b": "b"}, 0)
-    election = with_answer(election, Answer("a", "a", YES), 0)
-    assert (election.known, election.leader) == (False, None)
-    assert with_answer(election, Answer("b", "b", SILENT), 0).leader == "a"
+    election = with_running_tasks(Election(), {"a": "a", "b": "b"}, 0)
+    election = with_answer(election, RoleAnswer("a", "a", YES), 0)
+    assert (election.has_asked_all, election.leader) == (False, None)
+    assert with_answer(election, RoleAnswer("b", "b", SILENT), 0).leader == "a"
 
 
 def test_a_leader_that_steps_down_has_no_clients_at_once():
@@ -270,11 +276,11 @@ def test_in_random_histories_the_clients_go_to_elected_instances_alone():
 
 
 def silence_yields(election, name, to):
-    return name not in election.seen or not election.seen[name].claims
+    return name not in election.histories or not election.histories[name].claims
 
 
 def forget_former_leaders(election, name):
-    return rule.replace(with_leader(election, name), former=frozenset())
+    return rule.replace(with_leader(election, name), former_leaders=frozenset())
 
 
 @pytest.mark.parametrize(

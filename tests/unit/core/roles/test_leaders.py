@@ -7,8 +7,8 @@ from holdfast.api.routes.health import health
 from holdfast.api.routes.metrics import Metrics
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.roles.election import Answer
+from holdfast.core import operator_commands as od
+from holdfast.core.roles.election import RoleAnswer
 from holdfast.notify.alerts import Level
 from holdfast.notify.subjects import Subject, SubjectKind
 from holdfast.service.hosted import Hosted
@@ -36,7 +36,7 @@ def view(world):
 
 def say(world, *answers):
     tasks = {name: pod.task("server").id for name, pod in sorted(view(world).pods.items())}
-    said = (Answer(*task, leads) for task, leads in zip(tasks.items(), answers, strict=True))
+    said = (RoleAnswer(*task, leads) for task, leads in zip(tasks.items(), answers, strict=True))
     return world.step(*(ev.RoleAnswered("db", "primary", answer) for answer in said))
 
 
@@ -71,7 +71,7 @@ def test_an_instance_that_joins_a_deployed_service_does_not_replace_its_leader()
         world.until(lambda: world.well("db"))
     follow(world, True, False)
     say(world, True, True)
-    assert view(world).roles["primary"].leader == "node-0"
+    assert view(world).endpoint_roles["primary"].leader == "node-0"
 
 
 def test_an_instance_of_the_first_deployment_replaces_a_leader_that_it_followed():
@@ -80,14 +80,14 @@ def test_an_instance_of_the_first_deployment_replaces_a_leader_that_it_followed(
     world.until(lambda: world.well("db"))
     follow(world, True, False)
     say(world, True, True)
-    assert view(world).roles["primary"].leader == "node-1"
+    assert view(world).endpoint_roles["primary"].leader == "node-1"
 
 
 def test_an_instance_is_starting_only_until_its_next_answer(world):
     def starting(leads, ready):
-        answer = Answer("node-0", view(world).pods["node-0"].task("server").id, leads, ready)
+        answer = RoleAnswer("node-0", view(world).pods["node-0"].task("server").id, leads, ready)
         world.step(ev.RoleAnswered("db", "primary", answer))
-        return view(world).roles["primary"].starting
+        return view(world).endpoint_roles["primary"].starting
 
     assert starting(False, False) == {"node-0"}
     assert starting(None, False) == set()
@@ -96,16 +96,16 @@ def test_an_instance_is_starting_only_until_its_next_answer(world):
 
 
 def test_a_leader_is_stored_in_the_step_that_shows_it(world):
-    assert view(world).roles["primary"].leader == "node-1"
+    assert view(world).endpoint_roles["primary"].leader == "node-1"
     assert world.store.load()["db:roles"]["endpoints"]["primary"]["elected"] == "node-1"
     assert not [e for e in say(world, None, True) if isinstance(e, ef.Write)]
 
 
 def test_the_next_scheduler_knows_the_former_leader(world):
     world.start()
-    assert "primary" not in view(world).roles
+    assert "primary" not in view(world).endpoint_roles
     say(world, True, None)
-    assert view(world).roles["primary"].leader is None
+    assert view(world).endpoint_roles["primary"].leader is None
     assert "not known whether it was elected after node-1" in health(view(world))[1]["message"]
 
 
@@ -128,7 +128,7 @@ def test_an_operator_settles_it(world):
     assert settle(world, "node-0") == 200
     world.start()
     say(world, True, True)
-    assert view(world).roles["primary"].leader == "node-0"
+    assert view(world).endpoint_roles["primary"].leader == "node-0"
 
 
 def test_the_command_line_sends_the_decision(world):

@@ -7,13 +7,13 @@ import pytest
 from benchmarks.in_memory import PODS_PER_AGENT
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.commands.news import WAIT_SECONDS
-from holdfast.core.errors import Outcome
+from holdfast.core import operator_commands as od
+from holdfast.core.commands.freshness_wait import WAIT_SECONDS
+from holdfast.core.errors import CommandOutcome
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import Task
 from holdfast.core.tasks.readiness import LISTENING_SECONDS, PAUSE_SECONDS
-from holdfast.core.tasks.tracker import not_from_the_future
+from holdfast.core.tasks.tracker import without_future_times
 from holdfast.engine.inbox import MAX_WEIGHT_PER_STEP
 from holdfast.engine.loop import Engine
 from holdfast.mesos.messages import InverseOffer, TaskState, TaskStatus, Unavailability
@@ -63,7 +63,7 @@ def test_an_update_waits_until_all_news_is_heard():
 
 def test_an_old_status_does_not_prove_that_a_task_has_stayed_ready():
     world = updating(20).settle(60)
-    assert world.task("db-0", "node").proving is not None
+    assert world.task("db-0", "node").min_ready_since is not None
     world.since = None
     world.settle(int(LISTENING_SECONDS) - 2)
     assert len(world.killed) == 1
@@ -122,7 +122,7 @@ def test_a_command_is_judged_by_the_news_that_came_before_it(command):
     world.lose(1)
     world.since = None
     ((outcome, text),) = replies(world.step(after=1))
-    assert outcome is Outcome.CONFLICT
+    assert outcome is CommandOutcome.CONFLICT
     assert "db-0 is already down" in text
     assert not world.killed
     assert not world.core.ledger.retired
@@ -133,9 +133,9 @@ def test_in_a_long_backlog_a_command_is_refused_unless_it_is_forced():
     world.since = world.now - 1
     assert not replies(world.step(od.RestartPod("db-1", id="c"), after=0.1))
     ((outcome, text),) = replies(world.step(after=WAIT_SECONDS))
-    assert (outcome, world.killed) == (Outcome.CONFLICT, [])
+    assert (outcome, world.killed) == (CommandOutcome.CONFLICT, [])
     assert "Nothing was changed" in text
-    assert world.order(od.Verb.POD_RESTART, "db-1", force=True) == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-1", force=True) == 200
     assert world.killed
 
 
@@ -144,13 +144,13 @@ def test_the_engine_tells_since_when_its_view_is_old():
 
     class Slow(MemoryStore):
         def commit(self, writes):
-            told.append(engine.behind_since())
+            told.append(engine.lagging_since())
 
     core = Noting()
     core.step = lambda events, at: [ef.Write("record", {})]
     engine = Engine(core, Slow(), MadeUpMaster(), str, print, lambda: now, steady=lambda: now)
     engine.cycle([])
-    assert (told, engine.behind_since()) == ([1.0], None)
+    assert (told, engine.lagging_since()) == ([1.0], None)
 
 
 def test_a_command_waits_until_a_new_leader_has_heard_of_the_tasks():
@@ -159,7 +159,7 @@ def test_a_command_waits_until_a_new_leader_has_heard_of_the_tasks():
     world.start(world.core.ledger.service)
     assert not replies(world.step(od.RestartPod("db-1", id="c"), after=0.1))
     world.lose(1)
-    assert world.replied["c"].outcome is Outcome.CONFLICT
+    assert world.replied["c"].outcome is CommandOutcome.CONFLICT
     assert not world.killed
 
 
@@ -181,9 +181,9 @@ def test_a_policy_does_not_count_copies_on_agents_of_which_a_new_master_is_silen
 
 
 def test_a_task_that_became_ready_by_a_clock_that_was_ahead_is_not_awaited_for_long():
-    task = Task("node", "id", "config", TaskState.RUNNING, ready=True, proving=4600.0)
-    (mended,) = not_from_the_future(Pod("db", 0, tasks=(task,)), 1000.0, 300.0).tasks
-    assert mended.proving == 1000.0
+    task = Task("node", "id", "config", TaskState.RUNNING, ready=True, min_ready_since=4600.0)
+    (mended,) = without_future_times(Pod("db", 0, tasks=(task,)), 1000.0, 300.0).tasks
+    assert mended.min_ready_since == 1000.0
 
 
 @pytest.mark.parametrize("command", [od.RestartPod, od.ReplacePod])
@@ -191,7 +191,7 @@ def test_a_command_is_refused_while_the_master_is_away(command):
     world = World(version("old", 0), 4).settle(20)
     world.core.step([ev.Disconnected("cut off"), command("db-1", id="c")], world.now)
     ((outcome, text),) = replies(world.core.step([], world.now + WAIT_SECONDS))
-    assert (outcome, "Nothing was changed" in text) == (Outcome.CONFLICT, True)
+    assert (outcome, "Nothing was changed" in text) == (CommandOutcome.CONFLICT, True)
     assert not world.core.ledger.pods["db-1"].stopping
     assert not world.core.ledger.retired
 
@@ -201,7 +201,7 @@ def test_no_agent_is_given_to_maintenance_before_a_new_master_has_told_of_the_ot
     question = InverseOffer("question", "agent-2", Unavailability(world.now + 60, None))
     events = [ev.Subscribed("framework", MASTER), ev.InverseOffersReceived((question,))]
     effects = world.core.step(events, world.now)
-    assert world.core.view(world.now).link.awaits_master
+    assert world.core.view(world.now).mesos_link.awaits_master
     for pod in list(world.core.ledger.pods.values()):
         agent = pod.reservation.agent_id
         state = TaskState.UNREACHABLE if agent == "agent-1" else TaskState.RUNNING
@@ -209,7 +209,7 @@ def test_no_agent_is_given_to_maintenance_before_a_new_master_has_told_of_the_ot
         effects += world.core.step([ev.StatusReceived(status)], world.now)
     answers = [e for e in effects if isinstance(e, ef.AcceptInverse | ef.DeclineInverse)]
     assert list(map(type, answers)) == [ef.DeclineInverse]
-    assert not world.core.view(world.now).link.awaits_master
+    assert not world.core.view(world.now).mesos_link.awaits_master
 
 
 def answers_to_a_restart(stepper):
@@ -224,7 +224,7 @@ def test_an_update_does_not_make_up_for_the_master():
     stepper = situations.deployed(situations.Definition(3))
     stepper.tell([ev.Disconnected("cut off")])
     stepper.order(situations.Definition(4).order)
-    assert answers_to_a_restart(stepper) == [Outcome.CONFLICT]
+    assert answers_to_a_restart(stepper) == [CommandOutcome.CONFLICT]
 
 
 @pytest.mark.parametrize("after", range(0, 14, 2))
@@ -233,7 +233,7 @@ def test_an_instance_of_which_a_new_master_is_silent_never_counts_as_serving(aft
     stepper.tell([ev.Disconnected("cut off"), ev.Subscribed("framework", MASTER)])
     stepper.tell(map(situations.status, stepper.pods()[:-1]))
     stepper.wait(after)
-    assert answers_to_a_restart(stepper) == [Outcome.CONFLICT]
+    assert answers_to_a_restart(stepper) == [CommandOutcome.CONFLICT]
 
 
 def test_no_agent_is_given_to_maintenance_while_a_new_master_is_silent_about_another():

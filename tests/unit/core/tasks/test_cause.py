@@ -4,17 +4,23 @@ import pytest
 
 from holdfast.core.effects import ReadFetchError
 from holdfast.core.events import FetchErrorRead, StatusReceived
-from holdfast.core.records.causes import reported
+from holdfast.core.records.causes import plain_cause
 from holdfast.core.records.failures import (
-    FAILURE,
-    FORGOTTEN_SECONDS,
+    FAILURE_CODEC,
+    FAILURE_SERIES_SECONDS,
     FailureKind,
     LastFailure,
     next_failure,
 )
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import Task
-from holdfast.core.tasks.cause import cause, fetch_failed, how_failed, instance_cause, kind_of
+from holdfast.core.tasks.cause import (
+    describe_failures,
+    describe_status,
+    failure_kind_of,
+    instance_cause,
+    with_launch_error,
+)
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.parse import parse_task_status
 from holdfast.mesos.status_signs import signs_in
@@ -48,12 +54,12 @@ def heard(task_id, state, message, reason=""):
     ],
 )
 def test_what_mesos_says_is_told_in_plain_words(message: str, told: str) -> None:
-    assert cause(heard("db-0", TaskState.FAILED, message), SPEC) == told
+    assert describe_status(heard("db-0", TaskState.FAILED, message), SPEC) == told
 
 
 def test_what_cannot_be_fetched_without_files_of_its_own_is_the_executor() -> None:
     status = heard("db-0", TaskState.FAILED, "Failed to fetch all URIs for container")
-    told = cause(status, dataclasses.replace(SPEC, uris=()))
+    told = describe_status(status, dataclasses.replace(SPEC, uris=()))
     assert "does not reach its address (--host), or does not trust the certificate" in told
     assert "its disk is full" in told, "then the fetcher cannot write why it failed"
 
@@ -61,12 +67,14 @@ def test_what_cannot_be_fetched_without_files_of_its_own_is_the_executor() -> No
 def test_a_limit_that_the_agent_may_not_raise() -> None:
     status = heard("db-0", TaskState.FAILED, "Executor terminated")
     locked = dataclasses.replace(SPEC, rlimits=(RLimitSpec("RLIMIT_MEMLOCK", None, None),))
-    assert "CAP_SYS_RESOURCE, which it needs to set RLIMIT_MEMLOCK" in cause(
+    assert "CAP_SYS_RESOURCE, which it needs to set RLIMIT_MEMLOCK" in describe_status(
         status, locked, staging=True
     )
-    assert cause(status, locked) == status.message  # it ran, and ended for another reason
+    assert describe_status(status, locked) == status.message  # it ran, and ended for another reason
     files = dataclasses.replace(SPEC, rlimits=(RLimitSpec("RLIMIT_NOFILE", 9, 9),))
-    assert "ended on agent a1 before it started" in cause(status, files, staging=True, host="a1")
+    assert "ended on agent a1 before it started" in describe_status(
+        status, files, staging=True, host="a1"
+    )
 
 
 @pytest.mark.parametrize(
@@ -94,14 +102,14 @@ def test_a_limit_that_the_agent_may_not_raise() -> None:
     ],
 )
 def test_the_kind_of_a_failure(state: TaskState, message: str, reason: str, kind: str) -> None:
-    assert kind_of(heard("db-0", state, message, reason=reason)) == kind
+    assert failure_kind_of(heard("db-0", state, message, reason=reason)) == kind
 
 
 def test_failures_are_counted_until_there_is_none_for_a_day() -> None:
     first = next_failure(None, FailureKind.CRASHED, "exit code 1", 100.0)
     second = next_failure(first, FailureKind.DISK_FULL, "full", 500.0)
     assert (second.times, second.first, second.kind) == (2, 100.0, FailureKind.DISK_FULL)
-    later = next_failure(second, FailureKind.CRASHED, "exit code 1", 501.0 + FORGOTTEN_SECONDS)
+    later = next_failure(second, FailureKind.CRASHED, "exit code 1", 501.0 + FAILURE_SERIES_SECONDS)
     assert (later.times, later.first) == (1, later.at)
 
 
@@ -121,27 +129,27 @@ def test_how_often_it_failed_is_told_apart_from_why_it_did_last() -> None:
             (FailureKind.AGENT_LOST, "its agent was lost"),
         )
     )
-    task = Task("server", "1", "c", TaskState.FAILED, failures=1, failed=crash)
-    assert how_failed(task) == "server failed once (exit code 1)"
-    task = dataclasses.replace(task, failures=3)
-    assert how_failed(task) == "server failed 3 times in a row (last: exit code 1)"
-    task = dataclasses.replace(task, failed=lost)
-    assert how_failed(task) == "server failed 3 times in a row, and then its agent was lost"
+    task = Task("server", "1", "c", TaskState.FAILED, failure_count=1, last_failure=crash)
+    assert describe_failures(task) == "server failed once (exit code 1)"
+    task = dataclasses.replace(task, failure_count=3)
+    assert describe_failures(task) == "server failed 3 times in a row (last: exit code 1)"
+    task = dataclasses.replace(task, last_failure=lost)
+    assert describe_failures(task) == "server failed 3 times in a row, and then its agent was lost"
 
 
 def test_a_full_disk_is_no_fault_of_the_file_server() -> None:
     fetch = LastFailure(FailureKind.FETCH, "cannot fetch it", 5.0, 1, 5.0)
-    found = fetch_failed(fetch, "cannot fetch http://x/y: No space left on device")
+    found = with_launch_error(fetch, "cannot fetch http://x/y: No space left on device")
     assert found.kind is FailureKind.DISK_FULL
     assert found.text.startswith("the disk of the agent is full: ")
-    assert fetch_failed(fetch, "cannot fetch http://x/y: HTTP 404").kind is FailureKind.FETCH
+    assert with_launch_error(fetch, "cannot fetch http://x/y: HTTP 404").kind is FailureKind.FETCH
 
 
 def test_an_unknown_kind_is_not_guessed() -> None:
     failed = LastFailure(FailureKind.CRASHED, "exit code 1", 5.0, 2, 1.0, ("data",))
-    assert FAILURE.from_json(FAILURE.to_json(failed)) == failed
+    assert FAILURE_CODEC.from_json(FAILURE_CODEC.to_json(failed)) == failed
     with pytest.raises(ValueError, match="eaten"):
-        FAILURE.from_json({**FAILURE.to_json(failed), "kind": "eaten"})
+        FAILURE_CODEC.from_json({**FAILURE_CODEC.to_json(failed), "kind": "eaten"})
 
 
 def failed(at: float) -> LastFailure:
@@ -149,8 +157,8 @@ def failed(at: float) -> LastFailure:
 
 
 def test_what_is_wrong_now_is_the_cause_and_not_what_was() -> None:
-    well = Task("server", "1", "c", TaskState.RUNNING, ready=True, failed=failed(900.0))
-    down = Task("proxy", "2", "c", TaskState.FAILED, failed=failed(100.0))
+    well = Task("server", "1", "c", TaskState.RUNNING, ready=True, last_failure=failed(900.0))
+    down = Task("proxy", "2", "c", TaskState.FAILED, last_failure=failed(100.0))
     found = instance_cause(Pod("db", 0, tasks=(well, down)))
     assert found is not None
     assert (found.task, found.over) == ("proxy", False)
@@ -163,21 +171,23 @@ def test_what_is_wrong_now_is_the_cause_and_not_what_was() -> None:
     ("kind", "blamed"), [(FailureKind.CRASHED, "server"), (FailureKind.OUT_OF_MEMORY, "backup-a")]
 )
 def test_a_backup_that_fails_after_its_server_is_not_the_cause(kind, blamed) -> None:
-    server = Task("server", "1", "c", TaskState.FAILED, failed=failed(100.0))
+    server = Task("server", "1", "c", TaskState.FAILED, last_failure=failed(100.0))
     later = LastFailure(kind, "exit code 72", 101.0, 1, 101.0)
-    backup = Task("backup-a", "2", "c", TaskState.FAILED, run="backup-a/1", failed=later)
+    backup = Task("backup-a", "2", "c", TaskState.FAILED, plan_run="backup-a/1", last_failure=later)
     assert instance_cause(Pod("db", 0, tasks=(server, backup))).task == blamed
 
 
 def test_an_instance_that_runs_but_is_not_ready_has_a_cause() -> None:
     waits = Task(
-        "server", "1", "c", TaskState.RUNNING, message=reported("exit code 22: 503"), since=7.0
+        "server", "1", "c", TaskState.RUNNING, message=plain_cause("exit code 22: 503"), since=7.0
     )
     found = instance_cause(Pod("db", 0, tasks=(waits,)))
     assert found is not None
     assert found.failed == LastFailure(FailureKind.NOT_READY, waits.message.text, 7.0, 1, 7.0)
     # One that has just failed is only about to start again.
-    again = dataclasses.replace(waits, message=reported(""), failures=1, failed=failed(5.0))
+    again = dataclasses.replace(
+        waits, message=plain_cause(""), failure_count=1, last_failure=failed(5.0)
+    )
     found = instance_cause(Pod("db", 0, tasks=(again,)))
     assert found is not None
     assert found.failed.kind is FailureKind.CRASHED
@@ -185,9 +195,17 @@ def test_an_instance_that_runs_but_is_not_ready_has_a_cause() -> None:
 
 def test_a_job_that_has_since_succeeded_is_not_the_cause() -> None:
     server = Task("server", "1", "c", TaskState.RUNNING, ready=True)
-    job = Task("job", "2", "c", TaskState.FINISHED, run="job/3", since=200.0, failed=failed(100.0))
+    job = Task(
+        "job",
+        "2",
+        "c",
+        TaskState.FINISHED,
+        plan_run="job/3",
+        since=200.0,
+        last_failure=failed(100.0),
+    )
     assert instance_cause(Pod("db", 0, tasks=(server, job))) is None
-    crashed = dataclasses.replace(server, failed=failed(50.0))
+    crashed = dataclasses.replace(server, last_failure=failed(50.0))
     assert instance_cause(Pod("db", 0, tasks=(crashed, job))).task == "server"
 
 
@@ -229,7 +247,7 @@ def test_why_a_fetch_failed_is_read_from_the_agent() -> None:
     assert (question.pod, question.task_id) == ("db-0", first)
     world.end("db-0-node")
     world.settle()  # it is launched again before the answer comes
-    assert question.failed == executor != world.core.ledger.pods["db-0"].executor_id
+    assert question.failed_executor_id == executor != world.core.ledger.pods["db-0"].executor_id
     world.step(FetchErrorRead("db-0", first, "cannot fetch it: HTTP 404"))
     found = instance_cause(world.core.ledger.pods["db-0"])
     assert found is not None
@@ -269,8 +287,10 @@ def test_out_of_memory_is_known_by_its_reason(message, limited, limit):
     if limited is not None:
         sent["limitation"] = {"resources": [{"name": "mem", "scalar": {"value": limited}}]}
     status = parse_task_status({**sent, "reason": "REASON_CONTAINER_LIMITATION_MEMORY"})
-    assert kind_of(status) is FailureKind.OUT_OF_MEMORY
-    assert cause(status, SPEC) == f"memory limit {limit}exceeded: raise `memory` in svc.yml"
+    assert failure_kind_of(status) is FailureKind.OUT_OF_MEMORY
+    assert (
+        describe_status(status, SPEC) == f"memory limit {limit}exceeded: raise `memory` in svc.yml"
+    )
 
 
 def test_an_agent_that_enforces_sizes_names_the_full_volume():
@@ -315,13 +335,13 @@ def dropped_by_agent(world: World, reason: str) -> Task:
 @pytest.mark.parametrize("reason", ["REASON_RECONCILIATION", "REASON_EXECUTOR_TERMINATED"])
 def test_a_running_task_that_its_agent_has_forgotten_was_lost(reason: str) -> None:
     task = dropped_by_agent(World(service(1)).settle(), reason)
-    assert (task.state, task.failures) == (TaskState.GONE, 0)
-    assert task.failed is not None
-    assert task.failed.kind is FailureKind.AGENT_LOST
+    assert (task.state, task.failure_count) == (TaskState.GONE, 0)
+    assert task.last_failure is not None
+    assert task.last_failure.kind is FailureKind.AGENT_LOST
 
 
 def test_a_launch_that_its_agent_has_forgotten_counts_for_the_backoff() -> None:
     world = World(service(1))
     world.behaviour["node"] = ()
     task = dropped_by_agent(world.settle(3), "REASON_EXECUTOR_TERMINATED")
-    assert (task.state, task.failures) == (TaskState.GONE, 1)
+    assert (task.state, task.failure_count) == (TaskState.GONE, 1)

@@ -4,12 +4,12 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.commands.news import LATE_SECONDS, WAIT_SECONDS
-from holdfast.core.errors import Outcome
+from holdfast.core import operator_commands as od
+from holdfast.core.commands.freshness_wait import LATE_SECONDS, WAIT_SECONDS
+from holdfast.core.errors import CommandOutcome
 from holdfast.core.framework import cores, scheduler
 from holdfast.core.tasks.echo import (
-    AGAIN_SECONDS,
+    ANSWER_TIMEOUT_SECONDS,
     VALID_SECONDS,
     Echo,
     asks_for_echo,
@@ -57,7 +57,7 @@ def test_an_update_waits_for_an_echo_that_is_not_old():
     assert world.killed == ["db-0-node"]
     world.now += 2 * VALID_SECONDS
     assert set(world.settle(30).killed) == {"db-0-node"}
-    assert 3 < len(world.asked) <= 3 + 30 / AGAIN_SECONDS
+    assert 3 < len(world.asked) <= 3 + 30 / ANSWER_TIMEOUT_SECONDS
     assert sum("answers take over 5 s" in each for each in world.settle(60).warnings) == 1
 
 
@@ -78,21 +78,21 @@ def test_the_echo_for_an_earlier_question_does_not_let_a_command_pass():
     world.step(answer(world.asked[0]))
     assert world.killed == []
     world.echo()
-    assert world.replied["order"].outcome is Outcome.DONE
+    assert world.replied["order"].outcome is CommandOutcome.DONE
 
 
 def test_without_an_echo_only_a_forced_command_passes():
     world = Stuck()
     world.step(od.RestartPod("db-0", id="order"), od.RestartPod("db-1", force=True, id="forced"))
     world.step(after=WAIT_SECONDS)
-    assert world.replied["order"].outcome is Outcome.CONFLICT
+    assert world.replied["order"].outcome is CommandOutcome.CONFLICT
     assert set(world.killed) == {"db-1-node"}
 
 
 def test_a_command_that_nobody_waits_for_any_more_is_not_carried_out():
     world = Stuck()
     world.step(od.RestartPod("db-0", id="order"))
-    world.scheduler._echo._proven = world.now + LATE_SECONDS
+    world.scheduler._echo._proven_until = world.now + LATE_SECONDS
     world.step(after=LATE_SECONDS)
     assert "Nothing was changed" in world.replied["order"].body["message"]
 
@@ -112,7 +112,7 @@ def test_one_echo_lets_a_wide_update_stop_all_that_it_may(monkeypatch):
     stepper = situations.deployed(definition)
     monkeypatch.setattr(situations, "step_with_echo", scheduler.FrameworkScheduler.step)
     assert situations.update(stepper, definition) == 0
-    stepper.now += AGAIN_SECONDS
+    stepper.now += ANSWER_TIMEOUT_SECONDS
     (question,) = filter(asks_for_echo, stepper.tell([ev.Tick()]))
     stepper.tell([answer(question.tasks[0][0])])
     assert [pod.index for pod in stepper.pods() if pod.stopping] == list(range(100))
@@ -120,30 +120,30 @@ def test_one_echo_lets_a_wide_update_stop_all_that_it_may(monkeypatch):
 
 def asked():
     echo = Echo()
-    echo.want(1.0)
+    echo.request_echo(1.0)
     (question,) = echo.end_step(1.0)
     return echo, question.tasks[0][0]
 
 
 def test_an_echo_does_not_outlast_its_subscription():
     echo, task_id = asked()
-    echo.disconnected()
-    echo.came(task_id, (), 1.1)
-    assert not echo.proves("db", 1.1)
+    echo.on_disconnected()
+    echo.on_echo(task_id, (), 1.1)
+    assert not echo.has_valid_echo("db", 1.1)
     assert echo.end_step(1.1)
 
 
 def test_it_proves_nothing_to_a_service_that_has_not_read_what_came_before():
     echo, task_id = asked()
-    echo.came(task_id, ["db"], 1.1)
+    echo.on_echo(task_id, ["db"], 1.1)
     echo.end_step(1.1)
-    assert echo.proves("web", 1.1)
-    assert not echo.proves("db", 1.1)
-    assert echo.heard_until < 1.0
-    echo.caught_up("db")
+    assert echo.has_valid_echo("web", 1.1)
+    assert not echo.has_valid_echo("db", 1.1)
+    assert echo.confirmed_until < 1.0
+    echo.on_caught_up("db")
     echo.end_step(1.2)
-    assert echo.proves("db", 1.2)
-    assert echo.heard_until == 1.0
+    assert echo.has_valid_echo("db", 1.2)
+    assert echo.confirmed_until == 1.0
 
 
 def test_a_failed_question_is_repeated_in_time_for_the_command():
@@ -166,7 +166,12 @@ def test_echoes_that_are_always_slow_let_an_update_go_on():
 
 
 @pytest.mark.parametrize(
-    "guard", ["why_command_harms_others", "HostedService.why_move_refused", "DrillRunner.refusal"]
+    "guard",
+    [
+        "why_command_harms_others",
+        "HostedService.why_move_refused",
+        "DrillRunner.why_uninstall_refused",
+    ],
 )
 def test_a_command_that_has_waited_is_checked_again(monkeypatch, guard):
     world = Stuck()

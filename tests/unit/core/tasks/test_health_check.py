@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.conditions.checks import of_checks, still_ready
+from holdfast.core import operator_commands as od
+from holdfast.core.conditions.checks import is_known_to_be_ready, of_checks
 from holdfast.core.conditions.instances import of_instances
-from holdfast.core.records.plan import Status
-from holdfast.core.tasks.cause import HEALTH_CHECKED
+from holdfast.core.records.plan import PlanStatus
+from holdfast.core.tasks.cause import HEALTH_CHECK_UPDATED
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.model import HealthCheckSpec
 from holdfast_executor.contract.report import HEALTH, CheckState
@@ -32,7 +32,7 @@ class Checked(World):
     def __init__(self, spec, silent=False):
         self.silent = silent
         super().__init__(spec, 3)
-        self.until(lambda: self.status() is Status.COMPLETE, rounds=8)
+        self.until(lambda: self.status() is PlanStatus.COMPLETE, rounds=8)
         self.silent = True
 
     def _launch(self, agent, info):
@@ -43,7 +43,7 @@ class Checked(World):
     def result(self, name, healthy):
         id_ = self.task(name, "node").id
         self.healthy[id_] = healthy
-        status = TaskStatus(id_, TaskState.RUNNING, reason=HEALTH_CHECKED, healthy=healthy)
+        status = TaskStatus(id_, TaskState.RUNNING, reason=HEALTH_CHECK_UPDATED, healthy=healthy)
         self.step(ev.StatusReceived(status))
 
     def told(self):
@@ -65,7 +65,7 @@ def test_an_update_waits_for_the_health_check(least, takes_over):
         world.start(new)
         world.settle(40)
     assert versions(world) == OLD | {"db-0": "new"}
-    assert world.steps()["db-0:[node]"] is Status.STARTED
+    assert world.steps()["db-0:[node]"] is PlanStatus.STARTED
     view = world.core.view(world.now)
     assert view.explanations["db-0"].reason.startswith("node waits for its health check to pass")
     (found,) = of_instances(view)
@@ -74,7 +74,7 @@ def test_an_update_waits_for_the_health_check(least, takes_over):
     world.result("db-0", True)
     passed = world.now
     assert world.told() == []
-    world.until(lambda: world.steps()["db-0:[node]"] is Status.COMPLETE)
+    world.until(lambda: world.steps()["db-0:[node]"] is PlanStatus.COMPLETE)
     assert least <= world.now - passed <= least + 2
 
 
@@ -83,7 +83,7 @@ def test_a_scheduler_that_takes_over_learns_that_the_check_has_passed():
     world.healthy.clear()
     world.silent = False
     world.start(new)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert world.told() == []
 
 
@@ -107,19 +107,19 @@ def test_a_kill_by_the_check_stops_the_update_and_one_can_go_back():
 
 def test_a_restart_counts_as_down_until_the_check_has_passed():
     world = Checked(three())
-    assert world.order(od.Verb.POD_RESTART, "db-0") == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-0") == 200
     world.settle(60)
-    assert world.order(od.Verb.POD_RESTART, "db-1") == 409
+    assert world.order(od.CommandVerb.POD_RESTART, "db-1") == 409
     world.result("db-0", True)
     world.settle(LONG + 2)
-    assert world.order(od.Verb.POD_RESTART, "db-1") == 200
+    assert world.order(od.CommandVerb.POD_RESTART, "db-1") == 200
 
 
 def test_an_instance_is_not_shown_as_ready_before_its_check_has_passed():
     world = Checked(three(), silent=True)
     world.result("db-0", True)
     view = world.core.view(world.now)
-    assert [still_ready(view, name) for name in ("db-0", "db-1")] == [True, False]
+    assert [is_known_to_be_ready(view, name) for name in ("db-0", "db-1")] == [True, False]
 
 
 def test_a_first_installation_does_not_wait_but_is_not_healthy():
@@ -137,7 +137,7 @@ def test_a_new_scheduler_takes_no_running_instance_for_down():
     world.forget()
     world.start(three())
     world.settle(3)
-    assert (world.killed, dict(world.core.view(world.now).upkeep.down)) == ([], {})
+    assert (world.killed, dict(world.core.view(world.now).maintenance.down)) == ([], {})
 
 
 def test_an_update_mends_instances_that_are_all_killed_by_their_check():
@@ -154,7 +154,7 @@ def test_an_update_mends_instances_that_are_all_killed_by_their_check():
     world.start(changed(three(), "node", cmd="new"))
     for _ in range(3):
         kill_the_old()
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
 
 
 @pytest.mark.parametrize("name", ["db-0", "db-1"], ids=["never passed", "passed before"])

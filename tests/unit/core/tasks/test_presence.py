@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core.tasks.presence import claims
+from holdfast.core.tasks.presence import find_own_traces
 from holdfast.mesos.messages import FrameworkSeen, Held, Presence
 from holdfast.mesos.parse import parse_resource
 
@@ -39,7 +39,7 @@ def found(
         (),
         (),
     )
-    return {one.framework_id: one.text for one in claims(presence, "db", service, begun)}
+    return {one.framework_id: one.text for one in find_own_traces(presence, "db", service, begun)}
 
 
 def test_what_lives_or_is_reserved_is_found_by_the_framework_it_is_of() -> None:

@@ -8,8 +8,8 @@ import pytest
 from holdfast.api.dcos.plans import plan_body
 from holdfast.api.routes.health import health
 from holdfast.core import events as ev
-from holdfast.core import orders as od
-from holdfast.core.records.plan import Status
+from holdfast.core import operator_commands as od
+from holdfast.core.records.plan import PlanStatus
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, ReadinessCheckSpec, ServiceSpec, Strategy
 from tests.unit.core.test_plan_engine import DATA, build, changed, deployed, plan, task, with_pod
@@ -17,7 +17,7 @@ from tests.unit.core.world import World
 
 pytestmark = pytest.mark.slow
 
-VERB = od.Verb
+VERB = od.CommandVerb
 LONG = 16
 NODE = task("node", volumes=DATA)
 
@@ -60,7 +60,7 @@ def crashing(world: World, name: str, after: int, seconds: int) -> Iterator[int]
 
 def test_a_first_installation_does_not_wait() -> None:
     world = World(three(), 3).settle(8)
-    assert world.status() is Status.COMPLETE
+    assert world.status() is PlanStatus.COMPLETE
     assert world.order(VERB.POD_RESTART, "db-0") == 200, "nothing counts as down"
 
 
@@ -68,14 +68,14 @@ def test_an_updated_instance_is_complete_once_it_stayed_ready() -> None:
     spec = three()
     world = updated(spec, deployed(spec))
     assert versions(world) == OLD | {"db-0": "new"}
-    assert world.steps()["db-0:[node]"] is Status.STARTED
+    assert world.steps()["db-0:[node]"] is PlanStatus.STARTED
     reason = world.core.view(world.now).explanations["db-0"].reason
     assert reason.startswith("node must stay ready for a while (min-ready-secs) (in ")
     began = world.now
-    world.until(lambda: world.steps()["db-0:[node]"] is Status.COMPLETE)
+    world.until(lambda: world.steps()["db-0:[node]"] is PlanStatus.COMPLETE)
     assert LONG - 4 <= world.now - began <= LONG
     assert versions(world)["db-2"] == "run node"
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert set(versions(world).values()) == {"new"}
 
 
@@ -83,7 +83,7 @@ def test_an_updated_instance_is_complete_once_it_stayed_ready() -> None:
 def test_a_version_that_crashes_after_a_while_takes_down_one(strategy: Strategy) -> None:
     spec = three(strategy=strategy)
     world = World(spec, 3)
-    while world.status() is not Status.COMPLETE:
+    while world.status() is not PlanStatus.COMPLETE:
         world.order(VERB.PLAN_CONTINUE, "deploy", phase="db")
         world.round()
     world.start(changed(spec, "node", cmd="new"))
@@ -92,7 +92,7 @@ def test_a_version_that_crashes_after_a_while_takes_down_one(strategy: Strategy)
     world.warnings.clear()
     for _ in crashing(world, "db-0", 4, 300):
         assert versions(world) | {"db-0": ""} == OLD | {"db-0": ""}
-    assert world.status() is Status.DELAYED
+    assert world.status() is PlanStatus.DELAYED
     assert world.plan().stopped.startswith("node of db-0 has failed ")
     (warning,) = world.warnings
     assert warning.startswith("node of db-0 has failed once since the update. The update is")
@@ -113,11 +113,11 @@ def test_going_back_is_possible_at_once() -> None:
     assert versions(world) == OLD
     assert world.task("db-0", "node").running
     assert not world.plan().stopped
-    assert world.steps()["db-0:[node]"] is Status.STARTED, "it has to stay ready as it was, too"
+    assert world.steps()["db-0:[node]"] is PlanStatus.STARTED, "it has to stay ready as it was, too"
     world.end("db-0-node")
     world.settle(5)
-    assert world.status() is Status.IN_PROGRESS
-    world.until(lambda: world.status() is Status.COMPLETE, rounds=2 * LONG + 2)
+    assert world.status() is PlanStatus.IN_PROGRESS
+    world.until(lambda: world.status() is PlanStatus.COMPLETE, rounds=2 * LONG + 2)
 
 
 def test_a_crash_in_longer_and_longer_times_stops_the_update_too() -> None:
@@ -127,7 +127,7 @@ def test_a_crash_in_longer_and_longer_times_stops_the_update_too() -> None:
     for _ in crashing(world, "db-0", 20, 400):
         pass
     assert versions(world)["db-2"] == "run node"
-    assert world.status() is Status.DELAYED
+    assert world.status() is PlanStatus.DELAYED
 
 
 def test_an_update_goes_on_by_itself_when_the_failure_was_but_one() -> None:
@@ -135,10 +135,10 @@ def test_an_update_goes_on_by_itself_when_the_failure_was_but_one() -> None:
     world = updated(spec, deployed(spec))
     world.end("db-0-node")
     world.settle(4)
-    assert world.status() is Status.DELAYED
+    assert world.status() is PlanStatus.DELAYED
     world.settle(LONG)
     assert versions(world) == OLD | {"db-0": "new"}, "after a failure it takes twice as long"
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert (
         "the instances that failed after the update are ready again; the update continues"
         in world.decisions
@@ -154,7 +154,7 @@ def test_what_failed_while_no_scheduler_listened_is_not_complete() -> None:
     world.now += 100.0
     world.start(changed(spec, "node", cmd="new"))
     world.step(ev.Tick(), after=1.0)
-    assert world.steps()["db-0:[node]"] is Status.STARTED
+    assert world.steps()["db-0:[node]"] is PlanStatus.STARTED
     assert versions(world) == OLD | {"db-0": "new"}
     world._status(agent, running.info["task_id"]["value"], TaskState.FAILED)
     world.settle(5)
@@ -167,7 +167,7 @@ def test_a_scheduler_that_restarts_again_and_again_does_not_hold_the_update_up_f
     for _ in range(6):
         world.start(changed(spec, "node", cmd="new"))
         world.settle(20)
-    assert world.steps()["db-0:[node]"] is Status.COMPLETE
+    assert world.steps()["db-0:[node]"] is PlanStatus.COMPLETE
 
 
 def test_one_that_is_not_ready_any_more_begins_its_while_anew() -> None:
@@ -188,8 +188,8 @@ def test_one_that_is_not_ready_any_more_begins_its_while_anew() -> None:
     world.ready = True
     world._status(agent, running.info["task_id"]["value"], TaskState.RUNNING)
     world.settle(LONG - 3)
-    assert world.steps()["db-0:[node]"] is Status.STARTED
-    world.until(lambda: world.status() is Status.COMPLETE)
+    assert world.steps()["db-0:[node]"] is PlanStatus.STARTED
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
 
 
 def test_helpers_and_tasks_that_end_do_not_wait() -> None:
@@ -197,11 +197,11 @@ def test_helpers_and_tasks_that_end_do_not_wait() -> None:
     spec = build(*tasks, deploy=(("prepare",), ("node",), ("helper",)), min_ready_secs=LONG)
     world = World(spec, 1)
     world.behaviour["prepare"] = (TaskState.RUNNING, TaskState.FINISHED)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     world.start(changed(spec, cmd="new"))
-    world.until(lambda: world.steps()["db-0:[prepare]"] is Status.COMPLETE, rounds=6)
-    world.until(lambda: world.steps()["db-0:[node]"] is Status.COMPLETE, rounds=LONG + 6)
-    world.until(lambda: world.steps()["db-0:[helper]"] is Status.COMPLETE, rounds=4)
+    world.until(lambda: world.steps()["db-0:[prepare]"] is PlanStatus.COMPLETE, rounds=6)
+    world.until(lambda: world.steps()["db-0:[node]"] is PlanStatus.COMPLETE, rounds=LONG + 6)
+    world.until(lambda: world.steps()["db-0:[helper]"] is PlanStatus.COMPLETE, rounds=4)
 
 
 def test_one_that_fails_holds_up_the_rest_of_an_update_whatever_may_be_down() -> None:
@@ -225,12 +225,12 @@ def test_restarts_by_order_follow_each_other_when_each_has_stayed_ready() -> Non
     assert world.order(VERB.POD_RESTART, "db-0") == 200
     world.settle(5)
     assert world.task("db-0", "node").running
-    assert world.status("recovery") is Status.STARTED
+    assert world.status("recovery") is PlanStatus.STARTED
     assert world.order(VERB.POD_RESTART, "db-1") == 409
     assert "db-0 has not been ready for long enough" in world.answer
     assert world.order(VERB.POD_RESTART, "db-0") == 200, "it is the one that counts as down"
     world.settle(LONG + 6)
-    assert world.status("recovery") is Status.COMPLETE
+    assert world.status("recovery") is PlanStatus.COMPLETE
     assert world.order(VERB.POD_RESTART, "db-1") == 200
     world.settle(4)
     assert world.order(VERB.POD_RESTART, "db-2", force=True) == 200
@@ -246,7 +246,7 @@ def test_two_that_started_again_are_not_taken_down_together() -> None:
     assert len(world.running()) == 3
     world.start(changed(spec, "node", cmd="new"))
     least = 3
-    while world.status() is not Status.COMPLETE:
+    while world.status() is not PlanStatus.COMPLETE:
         world.round()
         least = min(least, sum(pod.tasks[0].running for pod in world.core.ledger.pods.values()))
     assert least == 2
@@ -268,7 +268,7 @@ def test_other_values_hold_at_once_and_restart_nothing() -> None:
     world.forget()
     world.start(with_pod(changed(spec, "node", cmd="new"), min_ready_secs=0))
     world.settle(2)
-    assert world.steps()["db-0:[node]"] is Status.COMPLETE
+    assert world.steps()["db-0:[node]"] is PlanStatus.COMPLETE
     assert "db-0-node" not in world.killed
 
 

@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 from holdfast.core import effects as ef
-from holdfast.core import orders as od
-from holdfast.core.orders import Verb
+from holdfast.core import operator_commands as od
+from holdfast.core.operator_commands import CommandVerb
 from holdfast.service.model import ServiceSpec
 from tests.unit.core.test_plan_engine import build, deployed, task
 from tests.unit.core.world import World
@@ -21,14 +21,14 @@ def kills(world: World, after: float) -> int:
 
 def test_an_instance_is_stopped_only_after_its_clients_had_time_to_leave() -> None:
     world = deployed(service(5))
-    assert world.order(Verb.POD_RESTART, "db-0") == 200
+    assert world.order(CommandVerb.POD_RESTART, "db-0") == 200
     assert world.pod("db-0").stopping, "so endpoints do not have it any more"
     assert [kills(world, seconds) for seconds in (1, 3, 1)] == [0, 0, 1]
 
 
 def test_a_replaced_instance_is_not_killed_earlier() -> None:
     world = deployed(service(5))
-    assert world.order(Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(CommandVerb.POD_REPLACE, "db-0") == 200
     assert [kills(world, seconds) for seconds in (4, 1)] == [0, 1]
 
 

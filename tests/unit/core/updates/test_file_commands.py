@@ -3,10 +3,10 @@
 from dataclasses import replace
 
 from holdfast.api.routes.health import health
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.framework.config import framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from holdfast.notify.alerts import Level
 from holdfast.notify.subjects import Subject, SubjectKind
 from holdfast.service.extra_model import EndpointSpec
@@ -25,7 +25,7 @@ def telling(command, service=FIRST):
 
 
 def waiting(service):
-    return service.single.view(service.now).waiting_commands()
+    return service.single.view(service.now).commands_awaiting_permission()
 
 
 def test_an_update_keeps_the_commands_of_the_file_and_adds_none():

@@ -3,16 +3,16 @@
 import shutil
 
 from holdfast import ready_made
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.effects import Reply
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.scheduler_starts import SchedulerStart
 from tests.unit.core.updates.test_update import FIRST, OURS, SECOND, THIRD, Service
 
 OLD, NEW = "etcd@1", "etcd@2"
 
 
 def notes(service):
-    return " ".join(service.single.view(service.now).notes)
+    return " ".join(service.single.view(service.now).operator_notes)
 
 
 def upgraded(before=OLD):
@@ -69,8 +69,8 @@ def test_an_unchanged_copy_is_ready_made_and_an_edited_one_is_not(tmp_path):
 
 def test_the_view_says_that_it_waits_until_an_order_applies_it():
     first = Service().lead(SchedulerStart(OURS, FIRST, shipped=OLD))
-    assert not first.single.view(first.now).held
+    assert not first.single.view(first.now).ready_made_update_waits
     service = upgraded()
-    assert service.single.view(service.now).held
+    assert service.single.view(service.now).ready_made_update_waits
     service.order(SECOND)
-    assert not service.single.view(service.now).held
+    assert not service.single.view(service.now).ready_made_update_waits

@@ -6,14 +6,19 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as od
 from holdfast.core.framework.config import framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.framework.service import HostedService
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.plan import Status
-from holdfast.core.records.starts import MOST_STARTS, SchedulerStart, StartMeaning, meaning
-from holdfast.core.updates.update import ordered_update
+from holdfast.core.records.plan import PlanStatus
+from holdfast.core.records.scheduler_starts import (
+    MOST_STARTS,
+    SchedulerStart,
+    StartMeaning,
+    meaning_of_start,
+)
+from holdfast.core.updates.update import update_by_command
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.encode import config_id
 from holdfast.service.hosted import Hosted
@@ -128,7 +133,7 @@ def test_an_update_that_found_no_room_can_be_taken_back_and_data_stays(placed: S
 def test_the_first_scheduler_installs_the_service(service: Service) -> None:
     assert service.runs == FIRST
     assert not service.warnings
-    assert not service.single.view(service.now).notes
+    assert not service.single.view(service.now).operator_notes
 
 
 def test_a_changed_file_updates_and_an_older_one_rolls_back(service: Service) -> None:
@@ -151,14 +156,14 @@ def test_a_crash_after_an_ordered_update_changes_nothing(service: Service) -> No
     status, text = service.order(SECOND)
     assert (status, text) == (200, f"{FIRST.name} is being updated: {FIRST.pods[0].type}.node.env")
     assert service.runs == SECOND
-    assert not service.single.view(service.now).notes
+    assert not service.single.view(service.now).operator_notes
     assert service.lead(SchedulerStart(OURS, FIRST)).runs == SECOND
-    (note,) = service.single.view(service.now).notes
+    (note,) = service.single.view(service.now).operator_notes
     assert f"The svc.yml of {OURS} differs" in note
     assert "has been updated since, so that file is not used" in service.warnings
     assert "`holdfast update start svc.yml`" in service.warnings
     assert service.lead(SchedulerStart(OURS, SECOND)).runs == SECOND
-    assert not service.single.view(service.now).notes
+    assert not service.single.view(service.now).operator_notes
 
 
 def test_a_crash_after_going_back_does_not_roll_out_the_bad_version_again(service: Service) -> None:
@@ -184,7 +189,7 @@ def test_a_copied_file_changes_nothing_however_often_it_is_edited(service: Servi
         assert "only a scheduler that has led" in service.warnings
         assert service.lead(SchedulerStart(THEIRS, copy)).runs == FIRST
         assert "If the file is for another service, change its `name`" in service.warnings
-        (note,) = service.single.view(service.now).notes
+        (note,) = service.single.view(service.now).operator_notes
         assert "`holdfast update start svc.yml`" in note
 
 
@@ -232,7 +237,7 @@ def test_a_refused_file_is_told_until_there_is_another(placed: Service) -> None:
         (error,) = service.errors
         assert error.startswith("scheduler.user: cannot change")
         assert "was refused" in service.warnings
-        assert not service.single.view(service.now).notes
+        assert not service.single.view(service.now).operator_notes
     service.lead(SchedulerStart(THEIRS, FIRST))
     assert service.errors
     service.stand_by(OURS, FIRST)
@@ -308,7 +313,7 @@ def test_schedulers_that_come_from_ever_other_addresses_do_not_pile_up(service: 
     for number in range(MOST_STARTS + 5):
         service.lead(SchedulerStart(f"10.0.1.{number}:8080", FIRST))
     kept = [path for path in service.store.load() if ":starts/" in path]
-    assert len(kept) == len(service.single.ledger.starts) == MOST_STARTS
+    assert len(kept) == len(service.single.ledger.scheduler_starts) == MOST_STARTS
     assert service.lead(SchedulerStart(OURS, SECOND)).runs == FIRST
 
 
@@ -353,7 +358,7 @@ def start(definition: ServiceSpec, made: float) -> SchedulerStart:
 def test_of_two_versions_of_a_marathon_app_the_later_counts(
     now: SchedulerStart, last: SchedulerStart, runs: ServiceSpec, means: StartMeaning
 ) -> None:
-    assert meaning(now, last, runs) is means
+    assert meaning_of_start(now, last, runs) is means
 
 
 def test_going_back_is_possible_though_the_update_added_volumes_and_instances() -> None:
@@ -365,11 +370,11 @@ def test_going_back_is_possible_though_the_update_added_volumes_and_instances() 
     world.until(lambda: len(volumes_of(world, "db-0")) == 2)
     world.end("db-0-node")
     ledger = world.core.ledger
-    assert status_of(ordered_update(ledger, with_pod(first, count=2), None)) == 409
-    assert status_of(ordered_update(ledger, first, None)) == 200
+    assert status_of(update_by_command(ledger, with_pod(first, count=2), None)) == 409
+    assert status_of(update_by_command(ledger, first, None)) == 200
     world.store.commit(ledger.take_writes())
     world.start(first)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert volumes_of(world, "db-0") == ["data", "more"]
     assert volumes_of(world, "db-1") == ["data"]
     assert not world.core.ledger.retired
@@ -380,7 +385,7 @@ def test_going_back_does_not_give_up_an_instance_that_has_a_place() -> None:
     world = World(first, agents=2).settle(8)
     world.start(with_pod(version(2), count=2))
     world.until(lambda: "db-1" in world.core.ledger.pods)
-    answer = ordered_update(world.core.ledger, first, None)
+    answer = update_by_command(world.core.ledger, first, None)
     assert status_of(answer) == 409
     assert "`allow-decommission: true`" in answer.text
 
@@ -392,6 +397,6 @@ def volumes_of(world: World, pod: str) -> list[str]:
 
 def test_an_update_of_what_is_paused_says_so(service: Service) -> None:
     service.lead(SchedulerStart(OURS, FIRST))
-    service.single.ledger.put_orders(PlanOverrides("deploy", interrupted=True))
+    service.single.ledger.put_plan_overrides(PlanOverrides("deploy", interrupted=True))
     _, text = service.order(SECOND)
     assert text.endswith("To begin, type `holdfast update resume`")

@@ -2,10 +2,10 @@
 
 import pytest
 
-from holdfast.core.instances.replace import from_backup, replace_pod
+from holdfast.core.instances.replace import replace_pod, restore_cause
 from holdfast.core.instances.volumes import volumes_of
-from holdfast.core.orders import RestoreVolume, Verb
-from holdfast.core.records.plan import Status
+from holdfast.core.operator_commands import CommandVerb, RestoreVolume
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.records.pods import BackupSource
 from holdfast.service.load import loads
 from tests.unit.core.replicated.with_storage import REPLICATED, YAML, WithStorage
@@ -35,12 +35,17 @@ class World(WithStorage, Watched):
         before = (
             dict(ledger.pods),
             dict(ledger.sizes),
-            dict(ledger.intents),
+            dict(ledger.destroy_intents),
             ledger.replicas.volumes,
         )
         assert self.order(verb, target, **parts) == status
         assert text in self.answer
-        assert before == (ledger.pods, ledger.sizes, ledger.intents, ledger.replicas.volumes)
+        assert before == (
+            ledger.pods,
+            ledger.sizes,
+            ledger.destroy_intents,
+            ledger.replicas.volumes,
+        )
 
 
 @pytest.fixture(params=KINDS)
@@ -51,30 +56,34 @@ def kind(request):
 @pytest.fixture
 def world(kind):
     world = World(read(kind), 3)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     world.settle(25).forget()
     return world
 
 
 def test_orders_that_make_no_sense_change_nothing(world):
     own = world.volume().id
-    for verb in (Verb.VOLUMES_GROW, Verb.VOLUMES_SHRINK):
+    for verb in (CommandVerb.VOLUMES_GROW, CommandVerb.VOLUMES_SHRINK):
         world.refuses(404, "no volume in use", verb, "node-7", size=600)
         world.refuses(409, "with --path", verb, POD, size=600, path="other")
     for target in (own, POD, "node"):
-        world.refuses(409, "512 MB already", Verb.VOLUMES_GROW, target, size=512)
+        world.refuses(409, "512 MB already", CommandVerb.VOLUMES_GROW, target, size=512)
     why = "at least 512 MB" if world.volume().can_shrink else "cannot shrink"
-    world.refuses(409, why, Verb.VOLUMES_SHRINK, own, size=300)
-    for verb in (Verb.VOLUMES_DESTROY, Verb.VOLUMES_RESTORE, Verb.VOLUMES_FORGET):
+    world.refuses(409, why, CommandVerb.VOLUMES_SHRINK, own, size=300)
+    for verb in (
+        CommandVerb.VOLUMES_DESTROY,
+        CommandVerb.VOLUMES_RESTORE,
+        CommandVerb.VOLUMES_FORGET,
+    ):
         world.refuses(404, "`holdfast volumes list`", verb, "unknown")
-    for verb in (Verb.VOLUMES_DESTROY, Verb.VOLUMES_RESTORE):
+    for verb in (CommandVerb.VOLUMES_DESTROY, CommandVerb.VOLUMES_RESTORE):
         world.refuses(409, f"uses volume {own}", verb, own)
-    world.refuses(409, "not encrypted", Verb.VOLUMES_DESTROY, own, shred=True)
+    world.refuses(409, "not encrypted", CommandVerb.VOLUMES_DESTROY, own, shred=True)
 
 
 def test_a_volume_grows_and_its_successor_is_as_large(world):
     before = world.volume()
-    assert world.order(Verb.VOLUMES_GROW, before.id, size=700) == 200
+    assert world.order(CommandVerb.VOLUMES_GROW, before.id, size=700) == 200
     world.until(lambda: world.volume().size_mb == 700 and len(world.running()) == 2)
     assert (world.volume().id, world.volume("node-0").size_mb) == (before.id, 512)
     assert bool(world.killed) != before.grows_in_use
@@ -95,17 +104,17 @@ def test_a_retired_volume_is_given_back(world):
 
 def test_a_retired_volume_is_destroyed_only_for_its_owner(world):
     former = world.retire()
-    world.refuses(409, "itself, not to other", Verb.VOLUMES_DESTROY, former, owner="other")
-    assert world.order(Verb.VOLUMES_DESTROY, former) == 200
-    world.settle(30).refuses(404, "no retired volume", Verb.VOLUMES_RESTORE, former)
+    world.refuses(409, "itself, not to other", CommandVerb.VOLUMES_DESTROY, former, owner="other")
+    assert world.order(CommandVerb.VOLUMES_DESTROY, former) == 200
+    world.settle(30).refuses(404, "no retired volume", CommandVerb.VOLUMES_RESTORE, former)
 
 
 def test_the_volume_of_a_removed_instance_is_not_given_back_but_can_be_forgotten(world, kind):
     former = world.volume().id
     world.start(read(kind, count=1))
     world.until(lambda: POD not in world.core.ledger.pods)
-    world.settle().refuses(409, f"does not ask for {POD}", Verb.VOLUMES_RESTORE, former)
-    assert world.order(Verb.VOLUMES_FORGET, former) == 200
+    world.settle().refuses(409, f"does not ask for {POD}", CommandVerb.VOLUMES_RESTORE, former)
+    assert world.order(CommandVerb.VOLUMES_FORGET, former) == 200
     assert "forgotten, but not destroyed" in world.answer
 
 
@@ -113,10 +122,10 @@ def test_the_volume_of_a_removed_instance_is_not_given_back_but_can_be_forgotten
 def group(kind):
     """Three instances have left their volumes at once, and svc.yml has no `min-serving-copies`."""
     world = World(read(kind, count=3), 4)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     world.settle(25)
     former = {name: world.volume(name).id for name in world.core.ledger.pods}
-    reason = from_backup(BackupSource("nightly", "0123abcd"))
+    reason = restore_cause(BackupSource("nightly", "0123abcd"))
     for name in former:
         replace_pod(world.core.ledger, name, name.upper, world.now, reason)
     return world.settle(40), former
@@ -131,5 +140,5 @@ def test_instances_that_left_together_return_together_whatever_svc_yml_says_now(
 
 def test_they_do_not_return_without_the_volume_of_the_first(group):
     world, former = group
-    assert world.order(Verb.VOLUMES_DESTROY, former["node-0"]) == 200
-    world.settle(30).refuses(409, "only together", Verb.VOLUMES_RESTORE, former[POD])
+    assert world.order(CommandVerb.VOLUMES_DESTROY, former["node-0"]) == 200
+    world.settle(30).refuses(409, "only together", CommandVerb.VOLUMES_RESTORE, former[POD])

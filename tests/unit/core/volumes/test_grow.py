@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.orders import Verb
-from holdfast.core.records.plan import Status
-from holdfast.core.updates.existing import launched_as
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.plan import PlanStatus
+from holdfast.core.updates.existing import launched_pod_specs
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ServiceSpec, VolumeKind, VolumeSpec
 from holdfast.service.update_preview import NOTHING, preview_update
@@ -16,7 +16,7 @@ from tests.unit.core.world import FAILS, RUNS, World
 
 
 def grow(world: World, name: str, size: int, **more: str) -> int:
-    return world.order(Verb.VOLUMES_GROW, name, size=size, **more)
+    return world.order(CommandVerb.VOLUMES_GROW, name, size=size, **more)
 
 
 def size_of(world: World, name: str) -> float:
@@ -40,7 +40,7 @@ def test_all_of_a_type_grow_one_after_the_other_and_the_one_that_is_down_first()
     world = deployed()
     world.behaviour["node"] = FAILS
     world.end("db-1-node")
-    world.until(lambda: world.core.ledger.pods["db-1"].tasks[0].failures > 3)
+    world.until(lambda: world.core.ledger.pods["db-1"].tasks[0].failure_count > 3)
     world.behaviour["node"] = RUNS
     world.forget()
     assert grow(world, "db", 250) == 200
@@ -59,18 +59,18 @@ def test_it_survives_a_later_file_a_restart_and_a_replacement() -> None:
     world.settle(after=30)
     world.forget()
     for size in (120, 250):  # what they have already restarts nobody
-        there = launched_as(world.core.view(world.now))
+        there = launched_pod_specs(world.core.view(world.now))
         preview = preview_update(there, with_size(service(count=2), size))
         assert {each.action for each in preview} == {NOTHING}
         world.start(with_size(service(count=2), size))
-        world.until(lambda: world.status() is Status.COMPLETE)
+        world.until(lambda: world.status() is PlanStatus.COMPLETE)
         assert (set(sizes(world).values()), world.names_launched()) == ({250}, [])
-    assert world.order(Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(CommandVerb.POD_REPLACE, "db-0") == 200
     world.settle()
     assert size_of(world, "db-0") == 250
     world.start(with_size(service(count=3), 250))
     world.start(with_size(service(count=3), 250))
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert size_of(world, "db-2") == 250
 
 
@@ -89,7 +89,7 @@ def test_an_order_without_room_holds_up_no_update() -> None:
     world.settle(after=30)
     world.forget()
     world.start(with_size(service(count=2), 100, cpus=0.7))
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     world.settle(after=60)
     assert world.names_launched() == ["db-0-node", "db-1-node"]
     assert set(sizes(world).values()) == {100}
@@ -100,7 +100,7 @@ def test_too_large_a_size_can_be_taken_back() -> None:
     world = deployed()
     assert grow(world, "db", 50_000) == 200
     world.settle(after=30)
-    assert world.status("recovery") is not Status.COMPLETE
+    assert world.status("recovery") is not PlanStatus.COMPLETE
     (volume,) = world.volumes("db-0")
     why = str(world.core.view(world.now).explanations["db-0"])
     assert f"To cancel that, type `holdfast volumes grow {volume.id} 100`" in why
@@ -108,20 +108,20 @@ def test_too_large_a_size_can_be_taken_back() -> None:
     assert grow(world, "db", 100) == 200
     assert grow(world, "db", 100) == 409
     world.settle(after=30)
-    assert world.status("recovery") is Status.COMPLETE
+    assert world.status("recovery") is PlanStatus.COMPLETE
     world.start(with_size(service(count=2), 50_000))
     world.settle(after=30)
     world.start(service(count=2))
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert (set(sizes(world).values()), world.killed) == ({100}, [])
 
 
 def test_an_instance_without_a_place_can_have_a_smaller_volume() -> None:
     """One that is replaced may find no agent with room for as large a volume as was ordered."""
     world = World(service(count=1), agents=2)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert grow(world, "db", 50_000) == 200
-    assert world.order(Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(CommandVerb.POD_REPLACE, "db-0") == 200
     world.settle()
     assert world.pod("db-0").reservation is None
     assert grow(world, "db-0", 100) == 200
@@ -179,7 +179,7 @@ def test_orders_that_make_no_sense_change_nothing(
 
 def test_of_several_volumes_one_must_be_named() -> None:
     world = World(with_volumes(VolumeSpec("data", 100), VolumeSpec("log", 50)))
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert grow(world, "db", 200) == 409
     assert "data, log with --path" in world.answer
     assert grow(world, "db", 200, path="logs") == 409

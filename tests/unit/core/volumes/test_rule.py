@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.orders import Verb
-from holdfast.core.records.plan import Status
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.volumes.rule import next_size
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign, Signs
@@ -43,7 +43,7 @@ def with_rule(above: int = 80, approve: bool = False) -> ServiceSpec:
 
 def deployed(approve: bool = False) -> World:
     world = World(with_rule(approve=approve), agents=3)
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     world.settle(after=30)
     world.forget()
     return world
@@ -79,7 +79,7 @@ def test_what_is_down_as_it_is_full_grows_first_and_does_not_wait() -> None:
     world.forget()
     world.behaviour["node"] = FAILS
     world.end("db-0-node")
-    world.until(lambda: world.pod("db-0").tasks[0].failures > 4)
+    world.until(lambda: world.pod("db-0").tasks[0].failure_count > 4)
     use(world, db_0=150, db_1=95)
     world.behaviour["node"] = RUNS
     world.until(lambda: set(sizes(world).values()) == {150, 225} and len(world.running()) == 2)
@@ -92,21 +92,21 @@ def test_an_operator_may_have_to_agree() -> None:
     use(world, db_0=90)
     world.settle(after=5)
     assert set(sizes(world).values()) == {100}
-    (proposed,) = world.core.view(world.now).growth
+    (proposed,) = world.core.view(world.now).proposed_growth
     assert "90 of 100 MB" in str(proposed)
     assert proposed.command == "volumes grow db-0 150 --path data"
     assert len([text for text in world.warnings if "150 MB" in text]) == 1
-    assert world.order(Verb.RECOVER, "all", seen=(proposed.command,)) == 200
+    assert world.order(CommandVerb.RECOVER, "all", seen=(proposed.command,)) == 200
     world.until(lambda: size_of(world, "db-0") == 150)
     world.settle(after=5)
-    assert not world.core.view(world.now).growth
+    assert not world.core.view(world.now).proposed_growth
 
 
 def test_no_instance_is_restarted_for_another_rule() -> None:
     world = deployed()
     for _ in range(2):
         world.start(with_rule(above=50, approve=True))
-        world.until(lambda: world.status() is Status.COMPLETE)
+        world.until(lambda: world.status() is PlanStatus.COMPLETE)
     assert world.names_launched() == []
 
 
@@ -123,4 +123,4 @@ def test_an_unmeasured_volume_grows_if_the_executor_names_it_as_full(full, size)
     status = TaskStatus(task_id, TaskState.FAILED, message="volume data is full", signs=signs)
     world.step(ev.StatusReceived(status), after=10)
     world.step(ev.Tick(), after=10)
-    assert max(100, world.core.ledger.ordered_size("db-0", "data")) == size
+    assert max(100, world.core.ledger.requested_size("db-0", "data")) == size

@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.orders import Verb
-from holdfast.core.records.plan import Status
+from holdfast.core.operator_commands import CommandVerb
+from holdfast.core.records.plan import PlanStatus
 from holdfast.core.volumes.grow import grow_volumes
 from holdfast.core.volumes.shrink import shrink_volumes
 from holdfast.service.model import VolumeSpec
@@ -18,7 +18,7 @@ from tests.unit.core.world import World
 
 
 def shrink(world: World, name: str, size: int) -> int:
-    return world.order(Verb.VOLUMES_SHRINK, name, size=size)
+    return world.order(CommandVerb.VOLUMES_SHRINK, name, size=size)
 
 
 def use(world: World, megabytes: float) -> None:
@@ -29,7 +29,7 @@ def use(world: World, megabytes: float) -> None:
 def smaller_file(world: World) -> None:
     world.forget()
     world.start(with_size(service(count=2), 40))
-    world.until(lambda: world.status() is Status.COMPLETE)
+    world.until(lambda: world.status() is PlanStatus.COMPLETE)
     world.settle(after=30)
 
 
@@ -37,7 +37,7 @@ def test_a_file_alone_shrinks_nothing_and_restarts_nobody() -> None:
     world = deployed()
     smaller_file(world)
     assert (set(sizes(world).values()), world.names_launched()) == ({100}, [])
-    assert world.order(Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(CommandVerb.POD_REPLACE, "db-0") == 200
     world.settle()
     assert size_of(world, "db-0") == 100  # the data of the others would not fit
 
@@ -88,7 +88,7 @@ def test_it_is_refused_unless_the_data_surely_fits() -> None:
     assert shrink(world, "db-0", 50) == 409
     assert "at least 56 MB" in world.answer
     assert shrink(world, "db-0", 100) == 409
-    world.core.ledger.observed.used = world.core.ledger.observed.used.delete(
+    world.core.ledger.observed.volume_use = world.core.ledger.observed.volume_use.delete(
         world.volumes("db-0")[0].id
     )
     assert shrink(world, "db-0", 80) == 409
@@ -136,10 +136,12 @@ def test_cancelling_the_growth_of_one_volume_leaves_the_restart_that_shrinks_ano
     world.start(two_volumes(40))
     world.settle(after=30)
     ledger = world.core.ledger
-    ledger.observed.used = {volume.id: VolumeUse(1, 9e3, 5e3) for volume in world.volumes("db-0")}
+    ledger.observed.volume_use = {
+        volume.id: VolumeUse(1, 9e3, 5e3) for volume in world.volumes("db-0")
+    }
     grow_volumes(ledger, "db-0", "data", 250, world.now)
     shrink_volumes(ledger, "db-0", "log", 50, world.now)
     if grows_last:
         grow_volumes(ledger, "db-0", "data", 300, world.now)
     grow_volumes(ledger, "db-0", "data", 100, world.now)
-    assert str(ledger.pods["db-0"].restart) == "its volume log shrinks to 50 MB"
+    assert str(ledger.pods["db-0"].pending_restart) == "its volume log shrinks to 50 MB"

@@ -100,7 +100,7 @@ def test_the_api_of_many_services_asks_for_admission(key):
     answer = client.post("/v1/multi/web", content=with_command(key))
     assert (answer.status_code, source.given) == (400, [])
     assert "--allow-command tell" in answer.json()["message"]
-    source.view = replace(source.view, policy=allowing("tell"))
+    source.view = replace(source.view, admission_policy=allowing("tell"))
     assert client.post("/v1/multi/web", content=with_command(key)).status_code == 200
 
 

@@ -8,10 +8,10 @@ from typing import Any, Iterable, Iterator, Mapping, Sequence
 from holdfast.agent.backup.rules import contents, damage, manifest, retention, upkeep
 from holdfast.agent.backup.rules.caveats import Caveat, Noticed, last_line, of_failed_lines
 from holdfast.agent.backup.rules.contents import Stored
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.ports import Instance, Repository
 from holdfast.agent.backup.rules.stages import Stage
 from holdfast.agent.backup.rules.stream import Meter
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.agent.backup.rules.work import Work
 
 KEPT = "BACKUPS_KEPT"
@@ -29,7 +29,7 @@ def check_backup(work: Work, instance: Instance) -> str:
     is made here, too, and `member` is asked: both while the server runs."""
     _must_be_whole(instance)
     if left := _left_to_another(work, instance):
-        raise Failed(left, Trouble.LEFT_TO_ANOTHER)
+        raise Failed(left, FailureCode.LEFT_TO_ANOTHER)
     repository, is_new = _opened(work, instance)
     if not is_new:
         damage.make_safe(work, instance, repository, reads=True)
@@ -125,7 +125,7 @@ def _must_be_whole(instance: Instance) -> None:
         raise Failed(
             "the volumes are half restored. Repeat `holdfast restore`, or give the former ones back"
             " with `holdfast volumes restore`",
-            Trouble.HALF_RESTORED,
+            FailureCode.HALF_RESTORED,
         )
 
 
@@ -140,7 +140,7 @@ def _opened(work: Work, instance: Instance) -> tuple[Repository, bool]:
             if instance.repository(folder).snapshots() is not None:
                 break
         except Failed as error:
-            if error.trouble is not Trouble.DENIED:
+            if error.trouble is not FailureCode.DENIED:
                 raise
             instance.say(f"The password was not compared with that of {folder}, of another user")
     repository.create()
@@ -169,7 +169,7 @@ def _save(
             snapshot = repository.save(work.name, tags, _not_empty(meter.through(blocks)))
             instance.begin(Stage.FINISH, lambda: meter.length)
     except Failed as error:
-        if not (snapshot and work.commands.after and error.trouble is Trouble.COMMAND_FAILED):
+        if not (snapshot and work.commands.after and error.trouble is FailureCode.COMMAND_FAILED):
             raise
         not_undone = error
     links = [] if work.commands.command else sorted(instance.links_out())
@@ -201,7 +201,7 @@ def _save(
     )
     if made.is_receipt and manifest.noted_bytes(made.notes, manifest.TOOL_BYTES) is None:
         why = f"the note {manifest.TOOL_BYTES} must be a number of bytes"
-        raise Failed(why, Trouble.COMMAND_FAILED)
+        raise Failed(why, FailureCode.COMMAND_FAILED)
     text = json.dumps(made.to_json(), indent=2).encode()
     repository.save(manifest.FILE, contents.manifest_tags(made), [text])
     return made, not_undone
@@ -218,7 +218,7 @@ def _not_empty(blocks: Iterable[bytes]) -> Iterator[bytes]:
         empty = empty and not block
         yield block
     if empty:
-        raise Failed("`command` wrote nothing to its output", Trouble.COMMAND_FAILED)
+        raise Failed("`command` wrote nothing to its output", FailureCode.COMMAND_FAILED)
 
 
 def _apply_keep(

@@ -10,8 +10,8 @@ import re
 from datetime import datetime
 from typing import Any, Container, Iterable, List, Mapping, NamedTuple, Sequence
 
+from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast.agent.backup.rules.manifest import MAY_LACK_WRITES, Manifest, Unreadable, decode
-from holdfast.agent.backup.rules.trouble import Failed
 from holdfast.releases import FEATURES, FORMAT
 
 Snapshot = Mapping[str, Any]

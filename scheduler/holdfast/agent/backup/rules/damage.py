@@ -12,9 +12,9 @@ from typing import Sequence
 
 from holdfast.agent.backup.rules import contents, upkeep
 from holdfast.agent.backup.rules.contents import Stored
+from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast.agent.backup.rules.ports import Instance, Repository
 from holdfast.agent.backup.rules.stages import Stage
-from holdfast.agent.backup.rules.trouble import Failed
 from holdfast.agent.backup.rules.work import Work
 
 DAY = 24 * 3600.0

@@ -7,7 +7,7 @@ from typing import Collection
 
 from holdfast.agent.backup.rules import manifest
 from holdfast.agent.backup.rules.contents import Stored
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.work import Work
 
 HEADER = 512
@@ -63,7 +63,7 @@ def _must_have_volumes(backup: Stored, saved: Collection[str], present: Collecti
         raise Failed(
             f"backup {backup.short_id} has the files of a volume `{lacking[0]}`, which the pod"
             " lacks. Give it a volume with that `path`, or use another backup",
-            Trouble.UNSUPPORTED,
+            FailureCode.UNSUPPORTED,
         )
 
 
@@ -71,5 +71,5 @@ def _changed(backup: Stored, name: str, how: str) -> Failed:
     return Failed(
         f"backup {backup.short_id} was made with {how}, which svc.yml no longer reads. Give"
         f" backups.{name} its former keys, then repeat the command",
-        Trouble.UNSUPPORTED,
+        FailureCode.UNSUPPORTED,
     )

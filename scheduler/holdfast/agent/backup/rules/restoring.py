@@ -16,16 +16,16 @@ from holdfast.agent.backup.rules.caveats import (
     of_hostnames,
 )
 from holdfast.agent.backup.rules.contents import Stored
+from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.ports import Instance, Repository, Target
 from holdfast.agent.backup.rules.stages import Stage
 from holdfast.agent.backup.rules.stream import Meter
-from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.agent.backup.rules.work import LATEST, Work
 
 NOTES, BEGAN = "RESTORE_NOTES", "RESTORE_BEGAN"
 """Variables for the commands: the notes of the manifest as JSON, and when the backup began."""
 
-OF_THE_BACKUP = (Trouble.DAMAGED, Trouble.COMMAND_FAILED)
+OF_THE_BACKUP = (FailureCode.DAMAGED, FailureCode.COMMAND_FAILED)
 """The failures of a test restore that speak against the backup."""
 
 T = TypeVar("T")
@@ -57,7 +57,7 @@ def check_restore(work: Work, instance: Instance) -> str:
         code, words = instance.ask(work.commands.restore_check, _variables(backup))
         if code != 0:
             why = words or f"exit code {code}"
-            raise Failed(f"`restore-check` refuses: {why}", Trouble.RESTORE_REFUSED)
+            raise Failed(f"`restore-check` refuses: {why}", FailureCode.RESTORE_REFUSED)
     kind, _, times = words.partition(": ")
     outcome = f"{work.instance} can be restored from backup {backup.short_id}"
     return last_line(outcome, [times] if kind == "RESTORABLE" else [], ())
@@ -106,7 +106,7 @@ def _reported(work: Work, line: str) -> tuple[list[str], list[Noticed]]:
     kind, _, words = line.partition(": ")
     if kind == "RESTORED NOTHING":
         if work.volumes:
-            raise Failed(f"`restore` has restored nothing: {words}", Trouble.COMMAND_FAILED)
+            raise Failed(f"`restore` has restored nothing: {words}", FailureCode.COMMAND_FAILED)
         return [], [Noticed(Caveat.RESTORED_NOTHING, words)]
     if kind == "RESTORED PARTLY" or (work.time == LATEST and not kind):
         return [], [Noticed(Caveat.RESTORED_PARTLY, words or "`restore` has not said how much")]
@@ -125,7 +125,7 @@ def verify(work: Work, instance: Instance) -> str:
         if work.readable is not None and name not in work.readable:
             why = f"has the class {name}, which is stricter than that of {work.service}"
             raise Failed(
-                f"backup {backup.short_id} {why} (guardrail data-class)", Trouble.UNDECIDED
+                f"backup {backup.short_id} {why} (guardrail data-class)", FailureCode.UNDECIDED
             )
 
     def test() -> list[Noticed]:
@@ -145,7 +145,7 @@ def verify(work: Work, instance: Instance) -> str:
     except Failed as error:
         if error.trouble not in OF_THE_BACKUP:
             raise error.within(f"backup {backup.short_id} was not verified") from error
-        damaged = [contents.DAMAGED] if error.trouble is Trouble.DAMAGED else []
+        damaged = [contents.DAMAGED] if error.trouble is FailureCode.DAMAGED else []
         try:
             upkeep.report(repository, backup, instance.installation, contents.FAILED, *damaged)
         except Failed as other:
@@ -162,7 +162,10 @@ def _with_repair(work: Work, repository: Repository, read: Callable[[], T]) -> T
     try:
         return read()
     except Failed as error:
-        if error.trouble is not Trouble.DAMAGED or work.source_service not in ("", work.service):
+        if error.trouble is not FailureCode.DAMAGED or work.source_service not in (
+            "",
+            work.service,
+        ):
             raise
         try:
             is_mended = damage.mend_index(repository, _found(repository, work.backup_id))
@@ -196,7 +199,7 @@ def _fill(
         raise Failed(
             "`restore` left all volumes empty. Let it write into one, or if the data belongs"
             f" elsewhere, add the line `touch {work.volumes[0].path}/.restored`",
-            Trouble.COMMAND_FAILED,
+            FailureCode.COMMAND_FAILED,
         )
     if meter.content - taken <= TRAILER:
         return []
@@ -217,7 +220,7 @@ def _proven(
         why = "what was read has another digest than what was saved"
     else:
         return
-    raise Failed(f"{why}. Try again, or use another backup", Trouble.DAMAGED)
+    raise Failed(f"{why}. Try again, or use another backup", FailureCode.DAMAGED)
 
 
 def file_in(folder: str) -> str:
@@ -248,13 +251,13 @@ def _found(repository: Repository, id_: str) -> Stored:
     for backup in upkeep.readable(repository):
         if id_ and backup.id.startswith(id_):
             if backup.unsupported:
-                raise Failed(backup.unsupported, Trouble.UNSUPPORTED)
+                raise Failed(backup.unsupported, FailureCode.UNSUPPORTED)
             if backup.complete:
                 return backup
     upkeep.listed(repository)  # it raises if the backup may be among what cannot be read
     raise Failed(
         f"the repository has no complete backup {id_[:8]}. See `holdfast backup list`",
-        Trouble.NO_SUCH_BACKUP,
+        FailureCode.NO_SUCH_BACKUP,
     )
 
 
@@ -263,10 +266,10 @@ def _last(work: Work, instance: Instance) -> Stored:
     complete = [each for place in places for each in upkeep.listed(place) if each.complete]
     complete = [each for each in complete if not each.is_foreign]
     if not complete:
-        raise Failed("there is no backup yet that could be verified", Trouble.NO_SUCH_BACKUP)
+        raise Failed("there is no backup yet that could be verified", FailureCode.NO_SUCH_BACKUP)
     last = max(complete, key=lambda each: each.at)
     if last.unsupported:
-        raise Failed(last.unsupported, Trouble.UNSUPPORTED)
+        raise Failed(last.unsupported, FailureCode.UNSUPPORTED)
     return last
 
 

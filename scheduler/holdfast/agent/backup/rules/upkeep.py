@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Sequence
 
 from holdfast.agent.backup.rules.contents import REPORT, Partial, Stored, backups_in
+from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast.agent.backup.rules.ports import Repository
-from holdfast.agent.backup.rules.trouble import Failed
 
 
 def listed(repository: Repository) -> list[Stored]:

@@ -12,39 +12,39 @@ becomes CRITICAL, which means that a person must act.
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from holdfast.core.conditions.codes import CRITICAL, ERROR, WARNING, Code
-from holdfast.core.conditions.condition import About, Condition
-from holdfast.core.conditions.remedies.faults import Fault, is_long_drained, lasting_fault
-from holdfast.core.conditions.remedies.ranking import Ranking
+from holdfast.core.conditions.codes import CRITICAL, ERROR, WARNING, ConditionCode
+from holdfast.core.conditions.condition import Condition, SubjectType
+from holdfast.core.conditions.remedies.faults import LastingFault, is_long_drained, lasting_fault
+from holdfast.core.conditions.remedies.ranking import RemedyRanking
 from holdfast.core.conditions.remedies.remedy import Remedy
 from holdfast.core.instances.ownership import is_ours
-from holdfast.core.recovery.decision import Choice
+from holdfast.core.recovery.decision import RecoveryChoice
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_and_index
 
-RECOVER = "holdfast recover"
+RECOVER_COMMAND = "holdfast recover"
 """The command that lists the remedies of all failed instances, and asks which to apply."""
 
 _CODES_WITH_REMEDIES = frozenset(
     {
-        Code.AGENT_UNREACHABLE,
-        Code.DECISION_NEEDED,
-        Code.UPDATE_FAILING,
-        Code.RESTORE_FAILING,
-        Code.INSTANCE_CRASHING,
-        Code.TASK_FAILING,
-        Code.INSTANCE_STALLED,
-        Code.INSTANCE_DOWN,
-        Code.READINESS_LOST,
-        Code.PLAN_STUCK,
-        Code.VOLUME_FULL,
-        Code.VOLUME_READ_ONLY,
-        Code.VOLUME_IO_ERROR,
-        Code.VOLUME_VANISHED,
-        Code.VOLUME_MISMATCH,
-        Code.VOLUME_MISSING,
-        Code.VOLUME_DAMAGED,
-        Code.CLAIM_DAMAGED,
+        ConditionCode.AGENT_UNREACHABLE,
+        ConditionCode.DECISION_NEEDED,
+        ConditionCode.UPDATE_FAILING,
+        ConditionCode.RESTORE_FAILING,
+        ConditionCode.INSTANCE_CRASHING,
+        ConditionCode.TASK_FAILING,
+        ConditionCode.INSTANCE_STALLED,
+        ConditionCode.INSTANCE_DOWN,
+        ConditionCode.READINESS_LOST,
+        ConditionCode.PLAN_STUCK,
+        ConditionCode.VOLUME_FULL,
+        ConditionCode.VOLUME_READ_ONLY,
+        ConditionCode.VOLUME_IO_ERROR,
+        ConditionCode.VOLUME_VANISHED,
+        ConditionCode.VOLUME_MISMATCH,
+        ConditionCode.VOLUME_MISSING,
+        ConditionCode.VOLUME_DAMAGED,
+        ConditionCode.CLAIM_DAMAGED,
     }
 )
 """The codes of the conditions that a remedy can end."""
@@ -53,25 +53,28 @@ _CODES_WITH_REMEDIES = frozenset(
 def with_remedies(view: View, conditions: Sequence[Condition]) -> Iterator[Condition]:
     """Yield all conditions in the same sequence, with remedies where a fault is lasting."""
     fault_by_instance = _lasting_faults(view, conditions)
-    ranking = Ranking(view, fault_by_instance)
+    ranking = RemedyRanking(view, fault_by_instance)
     remedies_by_instance = {name: ranking.remedies_for(name) for name in fault_by_instance}
     for condition in conditions:
         if condition.instance in remedies_by_instance and _can_have_remedies(view, condition):
             yield _advise_on_instance(view, condition, remedies_by_instance[condition.instance])
-        elif condition.subject.about is About.POD and condition.code is Code.TOO_MANY_DOWN:
+        elif (
+            condition.subject.about is SubjectType.POD
+            and condition.code is ConditionCode.TOO_MANY_DOWN
+        ):
             yield _advise_on_pod_type(condition, remedies_by_instance)
         else:
             yield condition
 
 
 def _can_have_remedies(view: View, condition: Condition) -> bool:
-    if condition.code is Code.INSTANCE_STOPPED:
+    if condition.code is ConditionCode.INSTANCE_STOPPED:
         # A stop on purpose needs no remedy, unless the drained agent may never come back.
         return is_long_drained(view, condition.instance or "")
     return condition.code in _CODES_WITH_REMEDIES
 
 
-def _lasting_faults(view: View, conditions: Sequence[Condition]) -> dict[str, Fault]:
+def _lasting_faults(view: View, conditions: Sequence[Condition]) -> dict[str, LastingFault]:
     """Return the lasting fault of each instance that has one, by the name of the instance."""
     count_by_type = {spec.type: spec.count for spec in view.service.pods}
     fault_by_instance = {}
@@ -85,7 +88,7 @@ def _lasting_faults(view: View, conditions: Sequence[Condition]) -> dict[str, Fa
         pod_type, index = type_and_index(name)
         is_being_removed = index >= count_by_type.get(pod_type, 0)
         # An instance that is being removed only needs a remedy if the removal itself is stuck.
-        if not is_being_removed or fault is Fault.CANNOT_LEAVE:
+        if not is_being_removed or fault is LastingFault.CANNOT_LEAVE:
             fault_by_instance[name] = fault
     return fault_by_instance
 
@@ -97,7 +100,9 @@ def _relevant_conditions_by_instance(
     conditions_by_instance: dict[str, list[Condition]] = {}
     for condition in conditions:
         # The stop for a drained agent is only INFO, but may have a remedy.
-        is_serious = condition.severity >= WARNING or condition.code is Code.INSTANCE_STOPPED
+        is_serious = (
+            condition.severity >= WARNING or condition.code is ConditionCode.INSTANCE_STOPPED
+        )
         if condition.instance and is_serious and _can_have_remedies(view, condition):
             conditions_by_instance.setdefault(condition.instance, []).append(condition)
     return conditions_by_instance
@@ -116,10 +121,13 @@ def _advise_on_instance(
 
 def _may_end_automatically(view: View, condition: Condition) -> bool:
     """Return whether a policy of svc.yml will replace the instance or fail it over."""
-    if condition.code is Code.AGENT_UNREACHABLE:
+    if condition.code is ConditionCode.AGENT_UNREACHABLE:
         return True  # Without such a policy, this condition is CRITICAL already.
-    decision = view.verdicts.get(condition.instance or "")
-    return decision is not None and decision.choice in (Choice.REPLACE, Choice.FAILOVER)
+    decision = view.recovery_decisions.get(condition.instance or "")
+    return decision is not None and decision.choice in (
+        RecoveryChoice.REPLACE,
+        RecoveryChoice.FAILOVER,
+    )
 
 
 def _advise_on_pod_type(
@@ -145,6 +153,6 @@ def _command_for_best_remedy(remedies: Sequence[Remedy]) -> str | None:
     alternatives and asks.
     """
     for remedy in remedies:
-        if remedy.words:
-            return RECOVER if remedy.way.needs_consent else remedy.command
+        if remedy.arguments:
+            return RECOVER_COMMAND if remedy.way.needs_consent else remedy.command
     return None

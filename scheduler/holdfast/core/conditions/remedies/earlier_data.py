@@ -19,22 +19,22 @@ from collections.abc import Iterator
 from functools import cached_property
 from typing import NamedTuple
 
-from holdfast.core.backups.way_back import former_volume
+from holdfast.core.backups.failing_restores import volume_before_restore
 from holdfast.core.conditions.damaged_volumes import last_good_snapshot
 from holdfast.core.conditions.remedies.faults import FAILURES_THAT_DATA_MAY_CAUSE
-from holdfast.core.conditions.remedies.remedy import NO_DATA, Remedy, Way
+from holdfast.core.conditions.remedies.remedy import NO_DATA, Remedy, RemedyKind
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.ownership import was_never_adopted
 from holdfast.core.placement.constraints import first_refusal
-from holdfast.core.progress.replicated import replicated_of
+from holdfast.core.progress.replicated import replicated_volumes_of
+from holdfast.core.records.backup_runs import ResultCode
 from holdfast.core.records.causes import CauseCode
-from holdfast.core.records.contents import is_disposable
-from holdfast.core.records.groups import returns_alone
 from holdfast.core.records.half_restored import is_half_restored
-from holdfast.core.records.index import Peers
+from holdfast.core.records.index import PeerLocations
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.reservations import Volume
-from holdfast.core.records.runs import ResultCode
+from holdfast.core.records.restore_groups import can_return_alone
+from holdfast.core.records.retired_contents import is_disposable
 from holdfast.core.records.task_records import Task
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
@@ -66,39 +66,41 @@ class EarlierData:
         """The retired reservations with their volumes, by the instance that has left them."""
         self._scaled_in_by_type: dict[str, list[Retired]] = {}
         """The retired reservations of instances that a lower `count` has removed, by pod type."""
-        self._placements_by_type: dict[str, Peers] = {}
+        self._placements_by_type: dict[str, PeerLocations] = {}
         """A cache of where the instances of each pod type are."""
         self._shared_backup_by_type: dict[str, _LastBackup | None] = {}
         """A cache of the newest backup of each pod type whose instances are restored together."""
         for retired in view.retired.values():
             self._retired_by_instance.setdefault(retired.pod, []).append(retired)
             if retired.reason.code is CauseCode.DECOMMISSIONED:
-                self._scaled_in_by_type.setdefault(retired.former.type, []).append(retired)
+                self._scaled_in_by_type.setdefault(retired.former_record.type, []).append(retired)
 
     def remedies_for(self, pod: Pod) -> Iterator[Remedy]:
         """Yield a remedy for the newest data of each source that the instance can return to."""
         spec = self._view.service.pod(pod.type)
-        if returns_alone(spec):  # No other instance has a copy of its data.
+        if can_return_alone(spec):  # No other instance has a copy of its data.
             yield from self._return_to_retired_volume(pod)
             yield from self._return_to_snapshots(pod)
         if _share_their_data(spec):
             yield from self._revive_removed_instance(spec)
-        yield from self._backup(pod, spec)
+        yield from self._restore_newest_backup(pod, spec)
 
     def instead_of_restore(self, pod: Pod) -> Iterator[Remedy]:
         """Yield the alternatives to a failing restore: the previous volumes, or another backup."""
         spec = self._view.service.pod(pod.type)
-        if volume_id := former_volume(self._view, pod, spec):
+        if volume_id := volume_before_restore(self._view, pod, spec):
             yield self._undo_restore(pod, spec, volume_id)
         yield self._restore_another_backup(pod, spec)
 
     def _undo_restore(self, pod: Pod, spec: PodSpec, volume_id: str) -> Remedy:
         """Return the remedy that goes back to the volume from before the restore."""
-        affected = pod.name if returns_alone(spec) else f"all instances of {spec.type}"
+        affected = pod.name if can_return_alone(spec) else f"all instances of {spec.type}"
         text = f"Return {affected} to the data from before the restore"
-        data_until = self._view.at
+        data_until = self._view.taken_at
         all_retired = self._retired_by_instance.get(pod.name, ())
-        with_volume = (retired for retired in all_retired if volume_id in retired.former.volume_ids)
+        with_volume = (
+            retired for retired in all_retired if volume_id in retired.former_record.volume_ids
+        )
         if not all(self._is_usable(retired) for retired in with_volume):
             text += ", which was faulty or unreachable. That ends the restore"
             data_until = NO_DATA
@@ -123,18 +125,18 @@ class EarlierData:
         other_instances = self._placements(pod.type).without(pod.name)
         if refusal := first_refusal(constraints, reservation, other_instances):
             first_step = f"First move the instance that is in the way of its placement ({refusal})"
-            yield Remedy(Way.BY_HAND, f"{first_step}. {remedy}", data_until=retired.at)
+            yield Remedy(RemedyKind.BY_HAND, f"{first_step}. {remedy}", data_until=retired.at)
         else:
             yield remedy
 
-    def _placements(self, pod_type: str) -> Peers:
+    def _placements(self, pod_type: str) -> PeerLocations:
         """Return where the instances of the pod type are, for a check of placement constraints."""
         if pod_type not in self._placements_by_type:
             pods = (pod for pod in self._view.pods.values() if pod.type == pod_type)
             reservations = {
                 pod.name: pod.reservation for pod in pods if pod.reservation is not None
             }
-            self._placements_by_type[pod_type] = Peers(reservations)
+            self._placements_by_type[pod_type] = PeerLocations(reservations)
         return self._placements_by_type[pod_type]
 
     def _revive_removed_instance(self, spec: PodSpec) -> Iterator[Remedy]:
@@ -151,7 +153,7 @@ class EarlierData:
             " To start it on that, raise `count` again and type `holdfast volumes restore"
             f" {retired.reservation.volumes[0].id}`"
         )
-        yield Remedy(Way.BY_HAND, text, data_until=retired.at)
+        yield Remedy(RemedyKind.BY_HAND, text, data_until=retired.at)
 
     def _newest_usable(self, candidates: list[Retired]) -> Retired | None:
         usable = [retired for retired in candidates if self._is_usable(retired)]
@@ -163,21 +165,21 @@ class EarlierData:
         reservation = retired.reservation
         if not reservation.volumes or not reservation.confirmed:
             return False  # No volumes are known to exist.
-        if was_never_adopted(retired.former):
+        if was_never_adopted(retired.former_record):
             return False  # The volumes belong to dcos-commons or Marathon.
         if _has_incomplete_data(retired):
             return False
-        if reservation.agent_id in view.away or reservation.hostname in view.cordons:
+        if reservation.agent_id in view.unreachable_agents or reservation.hostname in view.cordons:
             return False  # The agent is unreachable, or is in maintenance.
         for volume in reservation.volumes:
-            is_being_destroyed = volume.id in view.intents
+            is_being_destroyed = volume.id in view.destroy_intents
             if is_being_destroyed or _may_be_damaged(volume) or is_disposable(retired, volume):
                 return False
         return not any(_was_lost(task) or _may_have_crashed_on_data(task) for task in retired.tasks)
 
     def _return_to_snapshots(self, pod: Pod) -> Iterator[Remedy]:
         """Yield a remedy for each replicated volume that has a snapshot from before the fault."""
-        for volume in replicated_of(self._view, pod):
+        for volume in replicated_volumes_of(self._view, pod):
             snapshot = last_good_snapshot(self._view, volume)
             if snapshot is None:
                 continue
@@ -187,7 +189,7 @@ class EarlierData:
             )
             yield _return_to(f"{volume.id}@{snapshot.name}", text, snapshot.at)
 
-    def _backup(self, pod: Pod, spec: PodSpec) -> Iterator[Remedy]:
+    def _restore_newest_backup(self, pod: Pod, spec: PodSpec) -> Iterator[Remedy]:
         """Yield the remedy that restores the newest backup, if a backup exists."""
         if _share_their_data(spec):
             backup = self._shared_backup(spec)
@@ -203,11 +205,11 @@ class EarlierData:
             # The backup has an archive of later writes, which seldom lags by more than minutes.
             text += " and all that was archived since, and lose later writes"
             arguments += ("--time", "latest")
-            data_until = self._view.at
+            data_until = self._view.taken_at
         else:
             text += ", and lose later writes"
             data_until = backup.began
-        yield Remedy(Way.RESTORE, text, arguments, confirm=target, data_until=data_until)
+        yield Remedy(RemedyKind.RESTORE, text, arguments, confirm=target, data_until=data_until)
 
     def _shared_backup(self, spec: PodSpec) -> _LastBackup | None:
         """Return the newest backup that covers all instances of the pod type, or None."""
@@ -220,14 +222,16 @@ class EarlierData:
         """Return the newest backup that covers all these instances, or None."""
         candidates = []
         for plan, (owner, backup) in self._view.service.backups.items():
-            record = self._view.backups.get(plan)
+            record = self._view.backup_records.get(plan)
             if owner.type != spec.type or record is None:
                 continue
             if backup.member and _share_their_data(spec):
                 # With `member`, any one instance makes the backup for all instances.
-                began = max(record.existing.values(), default=0.0)
+                began = max(record.last_existing_by_instance.values(), default=0.0)
             else:
-                began = min(record.last_of(name) for name in names)  # 0 if an instance has none
+                began = min(
+                    record.last_existing_of(name) for name in names
+                )  # 0 if an instance has none
             if began:
                 candidates.append(_LastBackup(began, backup))
         return max(candidates, key=lambda candidate: candidate.began, default=None)
@@ -240,18 +244,20 @@ class EarlierData:
         """
         target = _restore_target(pod, spec)
         began_by_id = self._recent_backups.get(target, {})
-        failing_id = pod.source.snapshot if pod.source else ""
+        failing_id = pod.restore_source.snapshot if pod.restore_source else ""
         # If the failing backup is not a recent backup, no recent backup is known to be older.
-        older_than = began_by_id.get(failing_id, NO_DATA) if failing_id else self._view.at
+        older_than = began_by_id.get(failing_id, NO_DATA) if failing_id else self._view.taken_at
         older_ids = [backup_id for backup_id, began in began_by_id.items() if began < older_than]
-        is_filled_by_another_instance = pod.source is None and _share_their_data(spec)
+        is_filled_by_another_instance = pod.restore_source is None and _share_their_data(spec)
         if not older_ids or is_filled_by_another_instance:
             text = "If `holdfast backup list` has another backup, restore that one instead"
-            return Remedy(Way.BY_HAND, text, data_until=0.0)
+            return Remedy(RemedyKind.BY_HAND, text, data_until=0.0)
         newest_id = max(older_ids, key=lambda backup_id: began_by_id[backup_id])
         began = began_by_id[newest_id]
         text = f"{_restore_phrase(spec)} the backup from {self._age(began)} ago instead"
-        return Remedy(Way.RESTORE, text, ("restore", newest_id), confirm=target, data_until=began)
+        return Remedy(
+            RemedyKind.RESTORE, text, ("restore", newest_id), confirm=target, data_until=began
+        )
 
     @cached_property
     def _recent_backups(self) -> dict[str, dict[str, float]]:
@@ -267,7 +273,7 @@ class EarlierData:
 
     def _age(self, time: float) -> str:
         """Return how long ago the time was, as a text such as "12 min"."""
-        return duration(max(0.0, self._view.at - time))
+        return duration(max(0.0, self._view.taken_at - time))
 
 
 def accept_wrong_data(pod: Pod) -> Remedy:
@@ -286,20 +292,24 @@ def accept_wrong_data(pod: Pod) -> Remedy:
             data_times.append(NO_DATA)  # The directory is not known to have the instance's data.
     arguments = ("pod", "restart", pod.name, "--confirm", f"{pod.name}:accept")
     text = "Accept what is there, and lose what it lacks"
-    return Remedy(Way.ACCEPT, text, arguments, data_until=min(data_times))
+    return Remedy(RemedyKind.ACCEPT, text, arguments, data_until=min(data_times))
 
 
 def _return_to(volume_or_snapshot_id: str, text: str, data_until: float) -> Remedy:
     arguments = ("volumes", "restore", volume_or_snapshot_id)
-    return Remedy(Way.RETURN, text, arguments, confirm=volume_or_snapshot_id, data_until=data_until)
+    return Remedy(
+        RemedyKind.RETURN, text, arguments, confirm=volume_or_snapshot_id, data_until=data_until
+    )
 
 
 def _has_incomplete_data(retired: Retired) -> bool:
     """Return whether a restore, a copy or a refill of the retired volumes had not finished."""
-    former = retired.former
+    former = retired.former_record
     if is_half_restored(former) or retired.reason.code is CauseCode.HALF_COPY:
         return True
-    return former.replaced is not None  # The instance had replaced another, and had not served yet.
+    return (
+        former.predecessor is not None
+    )  # The instance had replaced another, and had not served yet.
 
 
 def _may_be_damaged(volume: Volume) -> bool:
@@ -319,10 +329,10 @@ def _was_lost(task: Task) -> bool:
 
 def _may_have_crashed_on_data(task: Task) -> bool:
     """Return whether the task failed repeatedly in a way that its data may have caused."""
-    is_job_of_plan = bool(task.run)
-    if task.failures <= 1 or is_job_of_plan:
+    is_job_of_plan = bool(task.plan_run)
+    if task.failure_count <= 1 or is_job_of_plan:
         return False
-    return task.failed is None or task.failed.kind in FAILURES_THAT_DATA_MAY_CAUSE
+    return task.last_failure is None or task.last_failure.kind in FAILURES_THAT_DATA_MAY_CAUSE
 
 
 def _share_their_data(spec: PodSpec) -> bool:
@@ -337,4 +347,4 @@ def _restore_target(pod: Pod, spec: PodSpec) -> str:
 
 def _restore_phrase(spec: PodSpec) -> str:
     """Return the phrase that begins the text of a restore."""
-    return "Restore" if returns_alone(spec) else f"Stop ALL instances of {spec.type}, restore"
+    return "Restore" if can_return_alone(spec) else f"Stop ALL instances of {spec.type}, restore"

@@ -12,15 +12,15 @@ has at most one lasting fault: the first test that applies decides.
 from collections.abc import Sequence
 from enum import Enum, auto
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import ConditionCode
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.crash_loop import CrashLoop, crash_loop
 from holdfast.core.instances.ownership import may_be_given_back
+from holdfast.core.records.external_writers import unreachable_writers
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import Task
-from holdfast.core.records.writers import unreachable_writers
-from holdfast.core.recovery.decision import Choice
+from holdfast.core.recovery.decision import RecoveryChoice
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import STALLED_SECONDS, View
 
@@ -31,7 +31,7 @@ LONG_DRAINED_SECONDS = 900.0
 """An agent that has been drained for this long may have been wiped or removed since."""
 
 
-class Fault(Enum):
+class LastingFault(Enum):
     """A fault that keeps an instance from serving until an operator acts."""
 
     AGENT_LOST = auto()
@@ -63,14 +63,18 @@ class Fault(Enum):
     """The instance is being removed, and its last steps fail."""
 
 
-_UNUSABLE_IMAGE_CODES = (Code.VOLUME_DAMAGED, Code.VOLUME_MISSING, Code.CLAIM_DAMAGED)
+_UNUSABLE_IMAGE_CODES = (
+    ConditionCode.VOLUME_DAMAGED,
+    ConditionCode.VOLUME_MISSING,
+    ConditionCode.CLAIM_DAMAGED,
+)
 """The codes of a replicated volume that no agent can use."""
 
 _FAULT_BY_CODE = {
-    Code.VOLUME_MISMATCH: Fault.WRONG_DATA,
-    Code.VOLUME_VANISHED: Fault.DISK_FAULTY,
-    Code.VOLUME_FULL: Fault.VOLUME_FULL,
-    Code.RESTORE_FAILING: Fault.RESTORE_FAILS,
+    ConditionCode.VOLUME_MISMATCH: LastingFault.WRONG_DATA,
+    ConditionCode.VOLUME_VANISHED: LastingFault.DISK_FAULTY,
+    ConditionCode.VOLUME_FULL: LastingFault.VOLUME_FULL,
+    ConditionCode.RESTORE_FAILING: LastingFault.RESTORE_FAILS,
 }
 """The conditions that never end by themselves. The first that an instance has decides its fault."""
 
@@ -78,47 +82,52 @@ FAILURES_THAT_DATA_MAY_CAUSE = (FailureKind.CRASHED, FailureKind.ENDED, FailureK
 """The kinds of task failures whose cause may be the data on the volumes."""
 
 
-def lasting_fault(view: View, pod: Pod, conditions: Sequence[Condition]) -> Fault | None:
+def lasting_fault(view: View, pod: Pod, conditions: Sequence[Condition]) -> LastingFault | None:
     """Return the lasting fault of the instance, or None while the instance may recover by itself.
 
     `conditions` are the conditions of this instance.
     """
     condition_by_code = {condition.code: condition for condition in conditions}
-    if Code.PLAN_STUCK in condition_by_code:
-        return Fault.CANNOT_LEAVE  # Only a removal reports a stuck plan for a single instance.
+    if ConditionCode.PLAN_STUCK in condition_by_code:
+        return (
+            LastingFault.CANNOT_LEAVE
+        )  # Only a removal reports a stuck plan for a single instance.
     if any(code in condition_by_code for code in _UNUSABLE_IMAGE_CODES):
-        return Fault.IMAGE_UNUSABLE  # This outranks a lost agent: another agent would not help.
+        return (
+            LastingFault.IMAGE_UNUSABLE
+        )  # This outranks a lost agent: another agent would not help.
     if _has_lost_its_agent(view, pod):
-        return Fault.AGENT_LOST
-    if not pod.has_live_tasks and unreachable_writers(view, pod.name, view.away):
-        return Fault.SECOND_WRITER
-    if Code.VOLUME_MISMATCH in condition_by_code and _is_being_retried(view, pod):
+        return LastingFault.AGENT_LOST
+    if not pod.has_live_tasks and unreachable_writers(view, pod.name, view.unreachable_agents):
+        return LastingFault.SECOND_WRITER
+    if ConditionCode.VOLUME_MISMATCH in condition_by_code and _is_being_retried(view, pod):
         return None
     for code, fault in _FAULT_BY_CODE.items():
         if code in condition_by_code:
             return fault
     has_disk_error = (
-        Code.VOLUME_READ_ONLY in condition_by_code or Code.VOLUME_IO_ERROR in condition_by_code
+        ConditionCode.VOLUME_READ_ONLY in condition_by_code
+        or ConditionCode.VOLUME_IO_ERROR in condition_by_code
     )
     # With a replicated volume, which outlives its agent, such an error ends at the next mount.
     if has_disk_error and not pod.data_outlives_agent:
-        return Fault.DISK_FAULTY
+        return LastingFault.DISK_FAULTY
     return _fault_of_tasks(view, pod, condition_by_code)
 
 
 def _is_being_retried(view: View, pod: Pod) -> bool:
     """Return whether an operator has just restarted the instance, and the result is still open."""
-    has_recent_change = any(view.at - task.since < STALLED_SECONDS for task in pod.tasks)
-    has_result = any(task.failures or task.running for task in pod.tasks)
+    has_recent_change = any(view.taken_at - task.since < STALLED_SECONDS for task in pod.tasks)
+    has_result = any(task.failure_count or task.running for task in pod.tasks)
     return has_recent_change and not has_result
 
 
 def is_long_drained(view: View, name: str) -> bool:
     """Return whether the instance has waited so long for its drained agent that it may be lost."""
-    decision = view.verdicts.get(name)
+    decision = view.recovery_decisions.get(name)
     if decision is None or decision.cause is not FailureCause.DRAINED:
         return False
-    return view.at - decision.since >= LONG_DRAINED_SECONDS
+    return view.taken_at - decision.since >= LONG_DRAINED_SECONDS
 
 
 def _has_lost_its_agent(view: View, pod: Pod) -> bool:
@@ -129,83 +138,90 @@ def _has_lost_its_agent(view: View, pod: Pod) -> bool:
     if is_long_drained(view, pod.name):
         return True
     # The recovery has a decision for each failed instance. Its cause is DOWN if only tasks failed.
-    decision = view.verdicts.get(pod.name)
+    decision = view.recovery_decisions.get(pod.name)
     if decision is not None and decision.cause is FailureCause.MARKED_GONE:
         # The instance is replaced automatically, unless the recovery asks an operator, or the
         # instance may still return to the scheduler from which Holdfast has taken it over.
-        return decision.choice is Choice.ASK or may_be_given_back(pod)
+        return decision.choice is RecoveryChoice.ASK or may_be_given_back(pod)
     if decision is not None and decision.cause is not FailureCause.DOWN:
         return decision.cause is FailureCause.UNREACHABLE
 
     # The instance may have had no task on the agent, so that no task became unreachable.
-    if pod.reservation is None or pod.reservation.agent_id not in view.away:
+    if pod.reservation is None or pod.reservation.agent_id not in view.unreachable_agents:
         return False
-    if pod.name in view.link.silent:
+    if pod.name in view.mesos_link.silent_instances:
         return False  # The agent has only not yet registered with a new master.
-    is_in_maintenance = pod.name in view.upkeep.going
+    is_in_maintenance = pod.name in view.maintenance.may_go_down
     return not pod.has_live_tasks and not is_in_maintenance
 
 
-def _fault_of_tasks(view: View, pod: Pod, condition_by_code: dict[Code, Condition]) -> Fault | None:
+def _fault_of_tasks(
+    view: View, pod: Pod, condition_by_code: dict[ConditionCode, Condition]
+) -> LastingFault | None:
     """Return the fault of tasks that crash or are not ready, or None while they may recover."""
     loop = crash_loop(view, pod)
-    if loop is not None and loop.task.failed is not None:
+    if loop is not None and loop.task.last_failure is not None:
         # A failing job of a plan from svc.yml is a fault of that plan, and not of the instance.
-        is_job_of_plan = loop.task.run and not loop.is_vital
+        is_job_of_plan = loop.task.plan_run and not loop.is_vital
         if not is_job_of_plan:
-            return _fault_of_crash_loop(view, pod, loop, loop.task.failed.kind)
-    if Code.INSTANCE_STALLED in condition_by_code and pod.has_live_tasks:
+            return _fault_of_crash_loop(view, pod, loop, loop.task.last_failure.kind)
+    if ConditionCode.INSTANCE_STALLED in condition_by_code and pod.has_live_tasks:
         return _fault_of_stalled_start(view, pod)
-    readiness_lost = condition_by_code.get(Code.READINESS_LOST)
-    if readiness_lost is not None and view.at - readiness_lost.since >= NOT_READY_SECONDS:
-        return Fault.NO_LONGER_READY
+    readiness_lost = condition_by_code.get(ConditionCode.READINESS_LOST)
+    if readiness_lost is not None and view.taken_at - readiness_lost.since >= NOT_READY_SECONDS:
+        return LastingFault.NO_LONGER_READY
     return None
 
 
 def _fault_of_crash_loop(
     view: View, pod: Pod, loop: CrashLoop, failure_kind: FailureKind
-) -> Fault | None:
+) -> LastingFault | None:
     if _is_trying_another_definition(view, pod, loop.task):
         return None
     if failure_kind is FailureKind.DISK_FULL:
-        return Fault.VOLUME_FULL
-    has_stopped_the_update = pod.name in view.failing
+        return LastingFault.VOLUME_FULL
+    has_stopped_the_update = pod.name in view.update_failures
     if has_stopped_the_update or _runs_unproven_update(view, pod):
-        return Fault.UPDATE_FAILS
-    if not loop.is_lasting(view.at):
+        return LastingFault.UPDATE_FAILS
+    if not loop.is_lasting(view.taken_at):
         return None
     if loop.is_vital and failure_kind in FAILURES_THAT_DATA_MAY_CAUSE:
-        return Fault.CRASHES
-    return Fault.CANNOT_START
+        return LastingFault.CRASHES
+    return LastingFault.CANNOT_START
 
 
-def _fault_of_stalled_start(view: View, pod: Pod) -> Fault | None:
+def _fault_of_stalled_start(view: View, pod: Pod) -> LastingFault | None:
     """Return the fault of an instance whose tasks were launched, but do not become ready."""
     # Only the time of the present launch counts, because this launch may have the fix.
-    live_since = min((task.since for task in pod.tasks if task.live), default=view.at)
-    waited_seconds = view.at - max(live_since, view.starting.get(pod.name, live_since))
+    live_since = min((task.since for task in pod.tasks if task.live), default=view.taken_at)
+    waited_seconds = view.taken_at - max(live_since, view.starting_since.get(pod.name, live_since))
     if _runs_unproven_update(view, pod):
-        return Fault.UPDATE_FAILS if waited_seconds >= STALLED_SECONDS else None
-    return Fault.NEVER_READY if waited_seconds >= NOT_READY_SECONDS else None
+        return LastingFault.UPDATE_FAILS if waited_seconds >= STALLED_SECONDS else None
+    return LastingFault.NEVER_READY if waited_seconds >= NOT_READY_SECONDS else None
 
 
 def _is_trying_another_definition(view: View, pod: Pod, failed_task: Task) -> bool:
     """Return whether the instance has just started with another definition than the failed task."""
-    later_tasks = (task for task in pod.tasks if task.live and task.launched > failed_task.launched)
+    later_tasks = (
+        task for task in pod.tasks if task.live and task.launched_at > failed_task.launched_at
+    )
     return any(
-        task.config_id != failed_task.config_id and view.at - task.launched < STALLED_SECONDS
+        task.config_id != failed_task.config_id
+        and view.taken_at - task.launched_at < STALLED_SECONDS
         for task in later_tasks
     )
 
 
 def _runs_unproven_update(view: View, pod: Pod) -> bool:
     """Return whether an unfinished update has added the instance, or changed its failing tasks."""
-    last_deployed = view.configs.get(view.deployed) if view.deployed else None
-    if last_deployed is None or view.deployed == view.target_id:
+    last_deployed = view.configs.get(view.deployed_config_id) if view.deployed_config_id else None
+    if last_deployed is None or view.deployed_config_id == view.target_id:
         return False
     previous_spec = next((spec for spec in last_deployed.pods if spec.type == pod.type), None)
     if previous_spec is None or pod.index >= previous_spec.count:
         return True
     # A task with a `run` was started by a plan of svc.yml, and not by the update.
-    failing_tasks = (task for task in pod.tasks if not task.available and not task.run)
-    return any(view.launched_as(pod, task).tasks != previous_spec.tasks for task in failing_tasks)
+    failing_tasks = (task for task in pod.tasks if not task.available and not task.plan_run)
+    return any(
+        view.spec_at_launch(pod, task).tasks != previous_spec.tasks for task in failing_tasks
+    )

@@ -12,24 +12,24 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Self
 
-from holdfast.core.conditions.remedies.faults import Fault
-from holdfast.core.disruption.outage import Loss, loss_with, members
+from holdfast.core.conditions.remedies.faults import LastingFault
+from holdfast.core.disruption.outage import LossKind, with_present_members, worst_loss
 from holdfast.core.instances.copies import has_copy
 from holdfast.core.view import View
 from holdfast.service.model import PodSpec
 
 _FAULTS_WITH_INTACT_DATA = (
-    Fault.VOLUME_FULL,
-    Fault.UPDATE_FAILS,
-    Fault.CANNOT_START,
-    Fault.NO_LONGER_READY,
-    Fault.SECOND_WRITER,
+    LastingFault.VOLUME_FULL,
+    LastingFault.UPDATE_FAILS,
+    LastingFault.CANNOT_START,
+    LastingFault.NO_LONGER_READY,
+    LastingFault.SECOND_WRITER,
 )
 """With one of these faults, the data of an instance is neither in doubt nor out of reach."""
 
 
 @dataclass(frozen=True, slots=True)
-class Peers:
+class PeerCopies:
     """The number of instances of a pod type that have an intact copy of the data."""
 
     spec: PodSpec
@@ -40,10 +40,12 @@ class Peers:
     """The number of instances that serve now, or can serve again with all their data."""
 
     @classmethod
-    def count_in(cls, view: View, pod_type: str, faults: Mapping[str, Fault]) -> Self:
+    def count_in(cls, view: View, pod_type: str, faults: Mapping[str, LastingFault]) -> Self:
         """Count the copies of the pod type. `faults` has the lasting faults, by instance name."""
-        last_deployed = view.configs.get(view.deployed) if view.deployed else None
-        spec = members(view.service.pod(pod_type), last_deployed, view.pods)
+        last_deployed = (
+            view.configs.get(view.deployed_config_id) if view.deployed_config_id else None
+        )
+        spec = with_present_members(view.service.pod(pod_type), last_deployed, view.pods)
         serving = 0
         intact = 0
         for index in range(spec.count):
@@ -87,7 +89,7 @@ class Peers:
         if not self.spec.lost_majority:
             return False
         # The other kinds of loss are the loss of the majority, and of the last instance.
-        return loss_with(self.spec, self.intact) not in (None, Loss.COPIES)
+        return worst_loss(self.spec, self.intact) not in (None, LossKind.COPIES)
 
     def _is_enough_to_refill(self, instance_count: int) -> bool:
         return self.have_copies and instance_count >= (self.spec.min_serving_copies or 0)
@@ -95,13 +97,13 @@ class Peers:
 
 def _is_reliably_serving(view: View, name: str) -> bool:
     """Return whether the instance serves, passes its checks, and is not about to be stopped."""
-    if name in view.upkeep.down or name in view.upkeep.going:
+    if name in view.maintenance.down or name in view.maintenance.may_go_down:
         return False
-    is_unready_or_overdue = view.upkeep.doubts(name)
+    is_unready_or_overdue = view.maintenance.may_not_serve(name)
     return not is_unready_or_overdue
 
 
 def _is_proving_readiness(view: View, name: str) -> bool:
     """Return whether the instance serves, but still counts as down for `min-ready-secs`."""
     # The mapping contains only the instances that count as down. Its values say whether they serve.
-    return view.upkeep.down.get(name, False)
+    return view.maintenance.down.get(name, False)

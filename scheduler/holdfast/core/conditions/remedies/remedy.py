@@ -17,7 +17,7 @@ NO_DATA = -inf
 """The value of `Remedy.data_until` for a remedy that keeps none of the instance's data."""
 
 
-class Way(StrEnum):
+class RemedyKind(StrEnum):
     """The kind of a remedy. Of two remedies that keep the same data, the earlier kind is preferred.
 
     Do not change the values: programs rely on them, and `holdfast recover --confirm POD:WAY` takes
@@ -68,7 +68,14 @@ class Way(StrEnum):
 
 
 _HARMLESS_KINDS = frozenset(
-    {Way.RESUME, Way.ROLL_BACK, Way.GROW, Way.MOVE, Way.RESTART, Way.FAIL_OVER}
+    {
+        RemedyKind.RESUME,
+        RemedyKind.ROLL_BACK,
+        RemedyKind.GROW,
+        RemedyKind.MOVE,
+        RemedyKind.RESTART,
+        RemedyKind.FAIL_OVER,
+    }
 )
 """The kinds of remedies that need no consent of an operator."""
 
@@ -77,11 +84,11 @@ _HARMLESS_KINDS = frozenset(
 class Remedy:
     """One way out of a fault."""
 
-    way: Way
+    way: RemedyKind
     """The kind of the remedy."""
     text: str
     """What the remedy does and what that means for the data. The last sentence has no period."""
-    words: tuple[str, ...] = ()
+    arguments: tuple[str, ...] = ()
     """The arguments of the `holdfast` command. They are empty if no command applies the remedy."""
     confirm: str = ""
     """If the command asks for a confirmation, the value of `--confirm` that gives it."""
@@ -91,7 +98,7 @@ class Remedy:
     @property
     def command(self) -> str:
         """The complete command line, or "" if no command applies the remedy."""
-        return shlex.join(("holdfast", *self.words)) if self.words else ""
+        return shlex.join(("holdfast", *self.arguments)) if self.arguments else ""
 
     def __str__(self) -> str:
-        return f"{self.text}: `{self.command}`" if self.words else self.text
+        return f"{self.text}: `{self.command}`" if self.arguments else self.text

@@ -27,15 +27,15 @@ from holdfast.core.disruption.leaders.successors import (
     names_rated,
 )
 from holdfast.core.disruption.leaders.switchovers import Switchovers
-from holdfast.core.errors import Conflict, NotFound, Outcome
-from holdfast.core.instances.requirement import Reason
-from holdfast.core.launch.executor_release import lacks_in_words, release_of
-from holdfast.core.orders import SwitchOver
+from holdfast.core.errors import CommandOutcome, Conflict, NotFound
+from holdfast.core.instances.requirement import WaitReason
+from holdfast.core.launch.executor_release import describe_missing_features, release_of
+from holdfast.core.operator_commands import SwitchOver
 from holdfast.core.records.causes import Cause
-from holdfast.core.records.leading import leads
+from holdfast.core.records.leading import leadership_phrase
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.roles.role import Role
+from holdfast.core.roles.role import EndpointRole
 from holdfast.service.extra_model import EndpointSpec
 from holdfast.service.instance_names import type_of
 from holdfast_executor.contract.features import EXEC
@@ -75,7 +75,7 @@ class LeaderRules:
     def __init__(self, ledger: Ledger, switchovers: Switchovers, successors: Successors) -> None:
         self._ledger = ledger
         """The records of the service in memory."""
-        self.known = switchovers.known
+        self.current_roles = switchovers.current_roles
         """The roles of the endpoints in this step of the core."""
         self.switchovers = switchovers
         """Runs the switchovers."""
@@ -93,18 +93,18 @@ class LeaderRules:
         if self._ledger.switchovers:
             self.switchovers.step(self._able_candidates if is_reconciled else None, now)
 
-    def _able_candidates(self, role: Role, now: float) -> Sequence[str]:
+    def _able_candidates(self, role: EndpointRole, now: float) -> Sequence[str]:
         return names_rated(self.successors.rate(role, now), Fitness.FIT, Fitness.STOPS_LATER)
 
     # -- The rules. Each returns why the instance must not stop yet, or None. ----------------------
 
-    def last(self, pod: Pod, due_to_stop: Collection[str]) -> str | None:
+    def why_leader_stops_last(self, pod: Pod, due_to_stop: Collection[str]) -> str | None:
         """Make a leader wait for the followers among `due_to_stop`, which stop for the same reason.
 
         The leader has the highest weight, an instance that only claims to lead has a lower weight,
         and followers have none. An instance waits for all instances with a lower weight.
         """
-        weights = self.known.weights
+        weights = self.current_roles.stop_weights
         own_weight = weights.get(pod.name, 0)
         if not own_weight:
             return None
@@ -119,21 +119,27 @@ class LeaderRules:
         names = ", ".join(islice(earlier, _MAX_NAMED))
         if earlier_count > _MAX_NAMED:
             names += f" and {earlier_count - _MAX_NAMED} more"
-        return f"it {leads(self.known.leads[pod.name])}, so it stops last, after {names}"
+        return (
+            f"it {leadership_phrase(self.current_roles.endpoint_by_leader[pod.name])}, so it stops"
+            f" last, after {names}"
+        )
 
-    def role(self, pod: Pod, task_names: Container[str], now: float) -> Reason | None:
+    def wait_for_known_leader(
+        self, pod: Pod, task_names: Container[str], now: float
+    ) -> WaitReason | None:
         """Make the stop wait for a while if the leader is unknown: it may be this instance."""
         for endpoint, role in self._affected_endpoints(pod, task_names):
             deadline = role.since + ROLE_SECONDS
             if role.doubt and now < deadline:
                 text = (
-                    f"it waits to know who {leads(endpoint.name)}: {role.doubt}; then it goes on"
+                    f"it waits to know who {leadership_phrase(endpoint.name)}: {role.doubt};"
+                    " then it goes on"
                     " anyway"
                 )
-                return Reason(text, deadline)
+                return WaitReason(text, deadline)
         return None
 
-    def hand_over(
+    def hand_over_before_stop(
         self,
         pod: Pod,
         task_names: Container[str],
@@ -155,22 +161,23 @@ class LeaderRules:
             may_become_fit = not fit and unconfirmed
             if may_become_fit and self._keep_waiting(endpoint, (pod.name, *unconfirmed), now):
                 return (
-                    f"it {leads(endpoint.name)}, and waits until {unconfirmed[0]} says that it"
+                    f"it {leadership_phrase(endpoint.name)}, and waits until {unconfirmed[0]}"
+                    " says that it"
                     " follows"
                 )
             candidates = fit or names_rated(ratings, Fitness.STOPS_LATER)
             if candidates:
                 self._follower_waits.pop(endpoint.name, None)
                 switchover = self.switchovers.begin(endpoint, pod.name, candidates, cause.text, now)
-                return f"a switchover is under way: {switchover.words}"
+                return f"a switchover is under way: {switchover.description}"
         return None
 
     def _affected_endpoints(
         self, pod: Pod, task_names: Container[str]
-    ) -> Iterator[tuple[EndpointSpec, Role]]:
+    ) -> Iterator[tuple[EndpointSpec, EndpointRole]]:
         """Yield each endpoint on which one of these tasks listens, together with its role."""
-        for endpoint, role in self.known.of_type(pod.type):
-            task = self.known.task_of(pod.name, endpoint)
+        for endpoint, role in self.current_roles.endpoints_of_type(pod.type):
+            task = self.current_roles.task_of(pod.name, endpoint)
             if task is not None and task.name in task_names:
                 yield endpoint, role
 
@@ -196,7 +203,7 @@ class LeaderRules:
 
         `names` are the leader and the instances that have not confirmed yet that they follow.
         """
-        tasks = (self.known.task_of(name, endpoint) for name in names)
+        tasks = (self.current_roles.task_of(name, endpoint) for name in names)
         task_ids = {task.id for task in tasks if task is not None and task.running}
         wait = self._follower_waits.get(endpoint.name)
         if wait is None or now - wait.since >= RETRY_SECONDS:  # an old wait was for another stop
@@ -208,9 +215,9 @@ class LeaderRules:
 
     # -- The operator's command -------------------------------------------------------------------
 
-    def order(
+    def on_switchover_command(
         self, command: SwitchOver, is_reconciled: bool, update_continues: bool, now: float
-    ) -> tuple[Outcome, str]:
+    ) -> tuple[CommandOutcome, str]:
         """Begin the switchover that an operator wants, and return the outcome and the message.
 
         `is_reconciled` means that the states of all tasks are current. `update_continues` means
@@ -218,45 +225,50 @@ class LeaderRules:
         """
         endpoint, role = self._find_endpoint(command.target)
         successor = command.to  # "" leaves the choice to the scheduler
-        if successor and (self._ledger.rank(successor) is None or type_of(successor) != role.pod):
+        if successor and (
+            self._ledger.position_if_wanted(successor) is None or type_of(successor) != role.pod
+        ):
             raise NotFound(
                 f"{successor} is no instance of {role.pod}, which has {endpoint.name}. {UNCHANGED}"
             )
-        running = self.switchovers.running(role.pod)
+        running = self.switchovers.running_for_type(role.pod)
         if running is not None:
-            text = f"a switchover is under way: {running.words}"
+            text = f"a switchover is under way: {running.description}"
             has_same_successor = not successor or running.candidates == (successor,)
             if running.endpoint == endpoint.name and has_same_successor:
-                return Outcome.UNCHANGED, text
+                return CommandOutcome.UNCHANGED, text
             raise Conflict(f"{text}. {UNCHANGED}. Repeat the command when it has ended")
         if role.leader is None:
             raise Conflict(
-                f"it is not known who {leads(endpoint.name)}: {role.doubt}. {UNCHANGED}. A"
+                f"it is not known who {leadership_phrase(endpoint.name)}: {role.doubt}."
+                f" {UNCHANGED}. A"
                 " switchover needs a leader that answers: type `holdfast status`"
             )
         if successor == role.leader:
-            text = f"{successor} {leads(endpoint.name)} already; nothing was changed"
-            return Outcome.UNCHANGED, text
+            text = f"{successor} {leadership_phrase(endpoint.name)} already; nothing was changed"
+            return CommandOutcome.UNCHANGED, text
         self._require_usable_leader(role.leader, endpoint, is_reconciled)
         ratings = self.successors.rate(role, now)
         candidates = _choose_candidates(ratings, successor, update_continues)
         switchover = self.switchovers.begin(endpoint, role.leader, candidates, "", now)
-        return Outcome.DONE, switchover.words
+        return CommandOutcome.DONE, switchover.description
 
-    def under_way(self, endpoint_name: str) -> str:
+    def running_switchover_id(self, endpoint_name: str) -> str:
         """Return the id of the endpoint's running switchover; "" if it has none."""
-        running = self.switchovers.running(self.known.roles[endpoint_name].pod)
+        running = self.switchovers.running_for_type(
+            self.current_roles.by_endpoint[endpoint_name].pod
+        )
         return running.id if running and running.endpoint == endpoint_name else ""
 
-    def _find_endpoint(self, name: str) -> tuple[EndpointSpec, Role]:
+    def _find_endpoint(self, name: str) -> tuple[EndpointSpec, EndpointRole]:
         """Return the endpoint and its role. Raise if the endpoint allows no switchover."""
         endpoints = self._ledger.service.endpoints
         endpoint = next((spec for spec in endpoints if spec.name == name and spec.switchover), None)
         if endpoint is None:
             raise NotFound(f"there is no endpoint {name!r} with a `switchover`. {UNCHANGED}")
-        if name not in self.known.roles:
+        if name not in self.current_roles.by_endpoint:
             raise Conflict(f"{endpoint.pod} has no second instance that could lead. {UNCHANGED}")
-        return endpoint, self.known.roles[name]
+        return endpoint, self.current_roles.by_endpoint[name]
 
     def _require_usable_leader(
         self, leader: str, endpoint: EndpointSpec, is_reconciled: bool
@@ -268,7 +280,7 @@ class LeaderRules:
                 " command in a moment"
             )
         # The role is as of the last step, so the leader's task may have ended since.
-        task = self.known.task_of(leader, endpoint)
+        task = self.current_roles.task_of(leader, endpoint)
         if task is None or not task.live or self._ledger.pods[leader].stopping is not None:
             raise Conflict(
                 f"the leader {leader} has ended or is being stopped, or its agent is unreachable."
@@ -276,7 +288,9 @@ class LeaderRules:
             )
         pod = self._ledger.pods[leader]
         if missing_features := release_of(pod.executor).lacks([EXEC]):
-            raise Conflict(f"{UNCHANGED}, because {lacks_in_words(pod, missing_features)}")
+            raise Conflict(
+                f"{UNCHANGED}, because {describe_missing_features(pod, missing_features)}"
+            )
 
 
 def _choose_candidates(

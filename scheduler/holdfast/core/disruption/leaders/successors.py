@@ -14,12 +14,12 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from holdfast.core.disruption.disruption_budget import DownInstances
-from holdfast.core.instances.activity import obstacle
+from holdfast.core.instances.activity import why_blocked
 from holdfast.core.instances.activity_table import AVOID, Activity
-from holdfast.core.instances.availability import is_down, is_recent
+from holdfast.core.instances.availability import is_down, is_recently_restarted
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.roles.role import Role
+from holdfast.core.roles.role import EndpointRole
 
 UnreadyAndOverdue = Callable[[float], tuple[Collection[str], Collection[str]]]
 """Takes the time. Returns the instances that fail their readiness check, and the instances whose
@@ -66,7 +66,7 @@ class Successors:
         self._unready_and_overdue = unready_and_overdue
 
     def rate(
-        self, role: Role, now: float, stopping: Collection[str] = ()
+        self, role: EndpointRole, now: float, stopping: Collection[str] = ()
     ) -> Mapping[str, SuccessorRating]:
         """Return the rating of each instance of the role's pod type but the leader, by name.
 
@@ -96,7 +96,7 @@ class Successors:
         """Return why the instance is stopping, is paused or is in maintenance; otherwise ""."""
         # It is harmless if only the task of a plan is being killed, such as a backup task.
         harmless = () if pod.stops_serving else (Activity.STOP,)
-        why = obstacle(self._ledger, Activity.SWITCHOVER, pod.name, but=harmless, subject="")
+        why = why_blocked(self._ledger, Activity.SWITCHOVER, pod.name, ignored=harmless, subject="")
         if why:
             return why.lstrip()  # the sentence has no subject, and begins with a space
         reservation = pod.reservation
@@ -109,7 +109,7 @@ class Successors:
         """Return why the instance may not serve reliably; "" if it is healthy."""
         if is_down(self._ledger, pod) or pod.name in unready:
             return "is not ready"
-        if is_recent(pod):
+        if is_recently_restarted(pod):
             return "has not been ready for long enough since its restart (min-ready-secs)"
         if pod.name in overdue:
             return "may be down: its agent does not report"
@@ -120,15 +120,15 @@ class Successors:
         ledger = self._ledger
         # An update counts as under way for all instances, also for those that it has finished. So
         # it is ignored here, and tested for this instance below.
-        why = obstacle(
-            ledger, Activity.SWITCHOVER, pod.name, AVOID, but=[Activity.UPDATE], subject=""
+        why = why_blocked(
+            ledger, Activity.SWITCHOVER, pod.name, AVOID, ignored=[Activity.UPDATE], subject=""
         )
         if why:
             return SuccessorRating(Fitness.STOPS_LATER, why.lstrip())
-        equals_target = ledger.asks_as_target(pod.type)
-        is_updating = ledger.deployed != ledger.target_id
+        equals_target = ledger.comparison_with_target(pod.type)
+        is_updating = ledger.deployed_config_id != ledger.target_id
         is_outdated = is_updating and not equals_target(pod.launched_with)
-        if is_outdated or pod.deployed is None:
+        if is_outdated or pod.deployed_config_id is None:
             why = "is about to be restarted by the update"
             return SuccessorRating(Fitness.STOPS_LATER, why, only_awaits_update=True)
         return SuccessorRating(Fitness.FIT)

@@ -15,13 +15,18 @@ records of the service) before its shell command is sent, so the next scheduler 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
-from holdfast.core.disruption.leaders.known import KnownRoles
+from holdfast.core.disruption.leaders.current_roles import CurrentRoles
 from holdfast.core.effects import RunSwitchover
 from holdfast.core.events import SwitchoverEnded
 from holdfast.core.outbox import Outbox
-from holdfast.core.records.leading import Switchover, SwitchoverState, leads, with_switchover
+from holdfast.core.records.leading import (
+    Switchover,
+    SwitchoverState,
+    leadership_phrase,
+    with_switchover,
+)
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.roles.role import FRESH_SECONDS, Role
+from holdfast.core.roles.role import FRESH_SECONDS, EndpointRole
 from holdfast.printable import printable
 from holdfast.service.extra_model import EndpointSpec
 from holdfast.service.instance_names import type_of
@@ -35,12 +40,12 @@ FIRST_ANSWERS_SECONDS = 30.0
 MAX_OUTPUT_LENGTH = 300
 """The number of characters of the shell command's output that a message shows."""
 
-FindCandidates = Callable[[Role, float], Sequence[str]]
+FindCandidates = Callable[[EndpointRole, float], Sequence[str]]
 """Takes a role and the time, and returns the instances that can take the lead now."""
 
 
 @dataclass(slots=True)
-class Watch:
+class SwitchoverProgress:
     """The part of a running switchover's state that only this scheduler process knows."""
 
     since: float
@@ -64,21 +69,21 @@ class Switchovers:
         self,
         ledger: Ledger,
         outbox: Outbox,
-        current_roles: KnownRoles,
+        current_roles: CurrentRoles,
         new_id: Callable[[], str],
-        progress: dict[str, Watch],
+        progress: dict[str, SwitchoverProgress],
     ) -> None:
         self._ledger = ledger
         self._outbox = outbox
         """Collects the requests to run a shell command, and the log lines."""
-        self.known = current_roles
+        self.current_roles = current_roles
         """The roles of the endpoints in this step of the core."""
         self._new_id = new_id
         """Returns a new id for a switchover."""
         self._progress = progress
         """The progress of each running switchover by its id. It outlasts an update of svc.yml."""
 
-    def running(self, pod_type: str) -> Switchover | None:
+    def running_for_type(self, pod_type: str) -> Switchover | None:
         """Return the switchover that is under way among the instances of a pod type, if any."""
         for switchover in self._ledger.switchovers:
             if switchover.is_running and type_of(switchover.former) == pod_type:
@@ -97,7 +102,7 @@ class Switchovers:
 
         `stop_reason` is why the leader is about to stop; "" if an operator wants the switchover.
         """
-        task = self.known.task_of(leader, endpoint)
+        task = self.current_roles.task_of(leader, endpoint)
         assert endpoint.switchover is not None
         assert task is not None
         switchover = Switchover(
@@ -112,17 +117,21 @@ class Switchovers:
         )
         self._store(switchover)
         occasion = f" before it stops: {stop_reason}" if stop_reason else ""
-        self._outbox.log(switchover.words + occasion)
-        self._progress[switchover.id] = Watch(now)
+        self._outbox.log(switchover.description + occasion)
+        self._progress[switchover.id] = SwitchoverProgress(now)
         self._send_command(switchover, endpoint, candidates, now)
         return switchover
 
-    def ended(self, event: SwitchoverEnded, now: float) -> None:
+    def on_command_ended(self, event: SwitchoverEnded, now: float) -> None:
         """Record when and how the shell command of a running switchover has ended."""
         progress = self._progress.get(event.id)
         if progress is None:
             return
-        output = f": {printable(event.said, MAX_OUTPUT_LENGTH)}" if event.said else ""
+        output = (
+            f": {printable(event.last_output_line, MAX_OUTPUT_LENGTH)}"
+            if event.last_output_line
+            else ""
+        )
         progress.ended = now
         progress.failure = event.failure + output if event.failure else ""
 
@@ -134,8 +143,8 @@ class Switchovers:
         endpoints = {endpoint.name: endpoint for endpoint in self._ledger.service.endpoints}
         running = [switchover for switchover in self._ledger.switchovers if switchover.is_running]
         for switchover in running:
-            progress = self._progress.setdefault(switchover.id, Watch(now))
-            role = self.known.roles.get(switchover.endpoint)
+            progress = self._progress.setdefault(switchover.id, SwitchoverProgress(now))
+            role = self.current_roles.by_endpoint.get(switchover.endpoint)
             if role is None or role.pod != type_of(switchover.former):
                 why = "an update has changed the endpoint or its pod, so its result is not known"
                 text = f"the switchover of {switchover.endpoint} was given up: {why}"
@@ -152,7 +161,7 @@ class Switchovers:
             self._ledger.put_switchovers(())
 
     def _end_if_decided(
-        self, switchover: Switchover, progress: Watch, role: Role, now: float
+        self, switchover: Switchover, progress: SwitchoverProgress, role: EndpointRole, now: float
     ) -> bool:
         """End the switchover if its result is known, and return whether it has ended."""
         # abs(): the clock of the scheduler that began the switchover may have been ahead.
@@ -160,7 +169,10 @@ class Switchovers:
         if progress.is_command_running and not has_timed_out:
             return False
         if role.leader in switchover.candidates and self._has_former_given_up(switchover, role):
-            text = f"{role.leader} {leads(switchover.endpoint)} now, instead of {switchover.former}"
+            text = (
+                f"{role.leader} {leadership_phrase(switchover.endpoint)} now, instead of"
+                f" {switchover.former}"
+            )
             self._end(switchover, role.leader, text, now, SwitchoverState.DONE)
             return True
         if not _has_failed(switchover, progress, role, has_timed_out, now):
@@ -172,12 +184,12 @@ class Switchovers:
         self._end(switchover, role.leader, f"{text}. {_describe_leader(switchover, role)}", now)
         return True
 
-    def _has_former_given_up(self, switchover: Switchover, role: Role) -> bool:
+    def _has_former_given_up(self, switchover: Switchover, role: EndpointRole) -> bool:
         """Return whether the former leader says that it does not lead, or its task has ended.
 
         Silence is not enough: a silent instance may still accept writes.
         """
-        if switchover.former in role.deny:
+        if switchover.former in role.non_leaders:
             return True
         pod = self._ledger.pods.get(switchover.former)
         if pod is None:
@@ -188,12 +200,12 @@ class Switchovers:
         self,
         switchover: Switchover,
         endpoint: EndpointSpec,
-        role: Role,
+        role: EndpointRole,
         find_candidates: FindCandidates,
         now: float,
     ) -> None:
         """Send the shell command again, because it has ended together with the former scheduler."""
-        task = self.known.task_of(switchover.former, endpoint)
+        task = self.current_roles.task_of(switchover.former, endpoint)
         is_same_task = task is not None and task.id == switchover.task
         if role.leader != switchover.former or not is_same_task:
             return
@@ -202,7 +214,7 @@ class Switchovers:
         candidates = [name for name in find_candidates(role, now) if name in switchover.candidates]
         if candidates and endpoint.switchover is not None:
             self._outbox.log(
-                f"{switchover.words}: the command runs again, after a change of the scheduler"
+                f"{switchover.description}: the command runs again, after a change of the scheduler"
             )
             self._send_command(switchover, endpoint, candidates, now)
 
@@ -253,7 +265,11 @@ class Switchovers:
 
 
 def _has_failed(
-    switchover: Switchover, progress: Watch, role: Role, has_timed_out: bool, now: float
+    switchover: Switchover,
+    progress: SwitchoverProgress,
+    role: EndpointRole,
+    has_timed_out: bool,
+    now: float,
 ) -> bool:
     """Return whether a switchover that has not succeeded should no longer be waited for."""
     if role.leader not in (None, switchover.former, *switchover.candidates):
@@ -269,7 +285,7 @@ def _has_failed(
     return now - progress.since >= FIRST_ANSWERS_SECONDS
 
 
-def _why_failed(switchover: Switchover, progress: Watch) -> str:
+def _why_failed(switchover: Switchover, progress: SwitchoverProgress) -> str:
     former = switchover.former
     if not progress.sent:
         return "the scheduler has changed, and the new one could not complete it"
@@ -280,7 +296,7 @@ def _why_failed(switchover: Switchover, progress: Watch) -> str:
     return f"its command in {former} has succeeded, but the lead has not changed as asked"
 
 
-def _describe_leader(switchover: Switchover, role: Role) -> str:
+def _describe_leader(switchover: Switchover, role: EndpointRole) -> str:
     """Return a sentence on which instance leads after a failed switchover."""
     if role.leader is None:
         return f"It is not known who leads: {role.doubt}. Type `holdfast status`"

@@ -14,14 +14,14 @@ have succeeded. A drill is *cut short* if a check has failed, or it was stopped 
 """
 
 from holdfast.core import events as ev
-from holdfast.core import orders as od
+from holdfast.core import operator_commands as cmd
 from holdfast.core.drills import kinds
 from holdfast.core.drills.context import DrillContext
 from holdfast.core.drills.faults.driver import FaultDriver
-from holdfast.core.drills.rails import only_copies
+from holdfast.core.drills.safety_rules import only_copies
 from holdfast.core.effects import BeginFault, UndoFault
-from holdfast.core.errors import Outcome
-from holdfast.core.records.drills import Check, Happening
+from holdfast.core.errors import CommandOutcome
+from holdfast.core.records.drills import DrillCheck, TimelineEntryKind
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import Fault
 
@@ -95,7 +95,7 @@ class ShellCommandDriver(FaultDriver):
         reason = f"`undo` fails: {self._undo_error}" if self._undo_error else "`undo` has not ended"
         location = f" on {', '.join(hosts)}" if hosts else ""
         text = f"the fault{location} is NOT undone: {reason}. Undo it by hand"
-        self.context.fail_check(Check.UNDONE, text)
+        self.context.fail_check(DrillCheck.UNDONE, text)
 
     def _request_undo_if_due(self) -> None:
         context = self.context
@@ -130,7 +130,7 @@ class ShellCommandDriver(FaultDriver):
         return f"{', '.join(names)} has not started again" if names else None
 
     def on_shell_command_ended(self, event: ev.FaultCommandEnded) -> None:
-        ended_at = self.context.now - event.ago
+        ended_at = self.context.now - event.seconds_ago
         if event.undo:
             self._on_undo_ended(event.failure, ended_at)
         else:
@@ -142,9 +142,9 @@ class ShellCommandDriver(FaultDriver):
         if error and context.is_cut_short:
             # The drill itself may have interrupted `cmd`, so the error fails no check.
             text = f"`cmd` may have done a part: {error}"
-            context.add_to_timeline(Happening.FAULT, text, ended_at)
+            context.add_to_timeline(TimelineEntryKind.FAULT, text, ended_at)
         elif error:
-            context.fail_check(Check.FAULT, f"the fault was not caused: {error}")
+            context.fail_check(DrillCheck.FAULT, f"the fault was not caused: {error}")
         elif context.run.spec.fault is Fault.COMMAND:
             self.record_fault_began(ended_at, "`cmd` has succeeded")
         else:
@@ -155,7 +155,7 @@ class ShellCommandDriver(FaultDriver):
         if error:
             if not self._undo_error:
                 text = f"`undo` is tried again: {error}"
-                self.context.add_to_timeline(Happening.FAULT, text, ended_at)
+                self.context.add_to_timeline(TimelineEntryKind.FAULT, text, ended_at)
             self._undo_error = error
         elif self.context.run.spec.fault is Fault.COMMAND:
             self.record_fault_undone(ended_at, "`undo` has succeeded")
@@ -238,23 +238,23 @@ class LostDiskDriver(ShellCommandDriver):
     def _try_replace(self, name: str) -> None:
         """Replace the instance once Mesos misses its tasks, if enough peers have its data."""
         context = self.context
-        availability = context.view.upkeep
+        availability = context.view.maintenance
         if context.ledger.pods[name].has_live_tasks:
             return
         # A peer that is down, is not ready, or has stopped reporting does not count as a copy.
-        doubtful_names = {*availability.down, *availability.unready, *availability.overdue}
+        doubtful_names = {*availability.down, *availability.unready, *availability.overdue_reports}
         doubtful_peers = [other for other in doubtful_names if type_of(other) == type_of(name)]
         at_risk = only_copies(context.view, sorted({name, *doubtful_peers}), data_only=True)
         if name in at_risk:
             self._why_not_replaced = at_risk[name]
             return
 
-        reply = context.run_command(od.ReplacePod(name))
+        reply = context.run_command(cmd.ReplacePod(name))
         if reply is None:
             return  # The command has to wait. The next poll gives it again.
         self._why_not_replaced = reply.body["message"]
-        if reply.outcome is Outcome.DONE:
+        if reply.outcome is CommandOutcome.DONE:
             self._next_replace_at = 0.0
-            context.add_to_timeline(Happening.FAULT, reply.body["message"])
+            context.add_to_timeline(TimelineEntryKind.FAULT, reply.body["message"])
         else:
             self._next_replace_at = context.now + REPLACE_RETRY_SECONDS

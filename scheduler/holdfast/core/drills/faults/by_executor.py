@@ -17,7 +17,7 @@ confirmed), and `phase_at` the start of the current phase, such as the undoing.
 
 from holdfast.core.drills import kinds
 from holdfast.core.drills.faults.driver import CONFIRMATION_SECONDS, FaultDriver
-from holdfast.core.records.drills import Check, Place
+from holdfast.core.records.drills import DrillCheck, DrillExecutor
 from holdfast_executor.contract import drill
 
 BEGIN_WITHIN_SECONDS = 10.0
@@ -47,7 +47,7 @@ class ExecutorFaultDriver(FaultDriver):
         """The executors' action: KILL, FREEZE, EXIT or FILL."""
         return kinds.BY_EXECUTOR[self.context.run.spec.fault]
 
-    def _reported_state(self, target: Place) -> drill.FaultState | None:
+    def _reported_state(self, target: DrillExecutor) -> drill.FaultState | None:
         """Return the state of the fault on this executor, or None if no report has shown it."""
         return self.context.executors.fault_state(target, MAIN_FAULT_ID)
 
@@ -60,7 +60,7 @@ class ExecutorFaultDriver(FaultDriver):
         view = self.context.view
         if not view.connected:
             return False
-        return self.context.now - max(since, view.link.changed) > CONFIRMATION_SECONDS
+        return self.context.now - max(since, view.mesos_link.changed_at) > CONFIRMATION_SECONDS
 
     # -- Causing the fault --------------------------------------------------------------------
 
@@ -93,7 +93,7 @@ class ExecutorFaultDriver(FaultDriver):
             self._give_up(f"no executor has confirmed it in {CONFIRMATION_SECONDS:.0f} s")
         return False
 
-    def _request_fault(self, target: Place, requested_at: float) -> None:
+    def _request_fault(self, target: DrillExecutor, requested_at: float) -> None:
         """Send the instruction unless the executor has it. Give up if the fault cannot begin."""
         context = self.context
         state = self._reported_state(target)
@@ -123,10 +123,10 @@ class ExecutorFaultDriver(FaultDriver):
             context.stop_drill("the scheduler changed before the fault began")
         elif not all(context.remaining_tasks(target) for target in run.targets):
             context.stop_drill("its target has ended for another reason, before the fault began")
-        elif context.view.link.changed > (run.ordered_at or 0.0):
+        elif context.view.mesos_link.changed_at > (run.ordered_at or 0.0):
             context.stop_drill("the master was lost before the fault began")
         else:
-            context.fail_check(Check.FAULT, f"the fault was not caused: {error}")
+            context.fail_check(DrillCheck.FAULT, f"the fault was not caused: {error}")
 
     def _record_if_began(self) -> None:
         """Record the beginning of the fault, if it has taken effect on all targets."""
@@ -149,7 +149,12 @@ class ExecutorFaultDriver(FaultDriver):
             self.record_fault_began(began_at, text)
 
     def _send_fault(
-        self, target: Place, fault_id: str, action: str, requested_at: float, deadline: float | None
+        self,
+        target: DrillExecutor,
+        fault_id: str,
+        action: str,
+        requested_at: float,
+        deadline: float | None,
     ) -> None:
         """Send an instruction. Times are by the scheduler's clock; a kill needs no `deadline`."""
         context = self.context
@@ -179,7 +184,7 @@ class ExecutorFaultDriver(FaultDriver):
 
     # -- Ending the fault ---------------------------------------------------------------------
 
-    def _is_over(self, target: Place) -> bool:
+    def _is_over(self, target: DrillExecutor) -> bool:
         """Return whether the fault has ended on this target, or can no longer begin there."""
         if self._is_gone(target):
             return True
@@ -192,7 +197,7 @@ class ExecutorFaultDriver(FaultDriver):
         # count the instance as serving, and might stop another instance.
         return kinds.has_duration(self.context.run.spec)
 
-    def _is_gone(self, target: Place) -> bool:
+    def _is_gone(self, target: DrillExecutor) -> bool:
         """Return whether the hit tasks have ended; for FILL, whether their executor has."""
         if self._action != drill.FILL:
             return not self.context.remaining_tasks(target)
@@ -223,7 +228,7 @@ class ExecutorFaultDriver(FaultDriver):
         if self._may_kill_be_in_flight():
             return False
         self._check_undone(pending_targets)
-        return context.has_finding(Check.UNDONE)
+        return context.has_finding(DrillCheck.UNDONE)
 
     def _is_reboot_due(self) -> bool:
         """Return whether a simulated reboot should kill its frozen tasks now."""
@@ -249,7 +254,7 @@ class ExecutorFaultDriver(FaultDriver):
             return False
         return self.context.now < run.phase_at + REBOOT_SECONDS and self._any_target_remains()
 
-    def _check_undone(self, pending_targets: list[Place]) -> None:
+    def _check_undone(self, pending_targets: list[DrillExecutor]) -> None:
         """Decide the check UNDONE if possible. The fault is not over on the `pending_targets`."""
         context = self.context
         run = context.run
@@ -257,7 +262,7 @@ class ExecutorFaultDriver(FaultDriver):
             state = self._reported_state(target)
             if state is not None and state.began and state.failure:
                 error = f"{target.instance}: {state.failure}"
-                context.fail_check(Check.UNDONE, f"the fault could not be undone: {error}")
+                context.fail_check(DrillCheck.UNDONE, f"the fault could not be undone: {error}")
                 return
         if not pending_targets:
             ended_at = max(self._end_time(target) or context.now for target in run.targets)
@@ -265,11 +270,11 @@ class ExecutorFaultDriver(FaultDriver):
         elif self._is_confirmation_overdue(since=max(run.deadline or 0.0, run.phase_at)):
             names = ", ".join(target.instance for target in pending_targets)
             context.fail_check(
-                Check.UNDONE,
+                DrillCheck.UNDONE,
                 f"the executor of {names} has not confirmed the end of the fault. Its time is over",
             )
 
-    def _end_time(self, target: Place) -> float | None:
+    def _end_time(self, target: DrillExecutor) -> float | None:
         """Return when the fault ended on this target, or None if no report says so."""
         state = self._reported_state(target)
         if state is None or not state.ended:

@@ -15,16 +15,16 @@ drivers keep no state. They recognise their own move or restore by its start tim
 
 from dataclasses import replace
 
-from holdfast.core import orders as od
-from holdfast.core.backups import run_orders
+from holdfast.core import operator_commands as cmd
+from holdfast.core.backups import run_commands
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.drills.faults.driver import CONFIRMATION_SECONDS, FaultDriver
-from holdfast.core.drills.rails import backup_to_restore
+from holdfast.core.drills.safety_rules import backup_to_restore
 from holdfast.core.effects import EndScheduler
-from holdfast.core.errors import Outcome
-from holdfast.core.records.drills import Check
-from holdfast.core.records.moves import BEFORE_SWITCH, Move, MovePhase
-from holdfast.core.records.runs import Result, ResultCode, Run
+from holdfast.core.errors import CommandOutcome
+from holdfast.core.records.backup_runs import BackupResult, BackupRun, ResultCode
+from holdfast.core.records.drills import DrillCheck
+from holdfast.core.records.moves import PHASES_BEFORE_SWITCH, Move, MovePhase
 from holdfast.service.model import trial_plan
 
 FIND_AGENT_SECONDS = 30.0
@@ -59,7 +59,7 @@ class SchedulerFailoverDriver(FaultDriver):
             self.record_fault_began(ended_at, "the leading scheduler has ended")
             return context.view.connected
         if context.now - context.run.phase_at > CONFIRMATION_SECONDS:
-            context.fail_check(Check.FAULT, "the scheduler has not ended")
+            context.fail_check(DrillCheck.FAULT, "the scheduler has not ended")
         return False
 
     def undo(self) -> bool:
@@ -71,12 +71,12 @@ class SchedulerFailoverDriver(FaultDriver):
 class _OperatorCommandDriver(FaultDriver):
     """The base class of the drivers whose fault is an operator's command."""
 
-    def _run_command(self, command: od.Command) -> None:
+    def _run_command(self, command: cmd.Command) -> None:
         """Give the command. The fault has begun if it is accepted; otherwise the drill stops."""
         reply = self.context.run_command(command)
         # These commands never wait for another program, so the reply is immediate.
         assert reply is not None, f"{command.verb} asks nobody"
-        if reply.outcome is Outcome.DONE:
+        if reply.outcome is CommandOutcome.DONE:
             self.record_fault_began(self.context.now, reply.body["message"])
         else:
             self.context.stop_drill(reply.body["message"])
@@ -91,7 +91,7 @@ class VolumeFailoverDriver(_OperatorCommandDriver):
 
     def begin(self) -> None:
         for name in self.context.run.instances:
-            self._run_command(od.FailOverPod(name, force=True))
+            self._run_command(cmd.FailOverPod(name, force=True))
 
     def poll(self) -> bool:
         return True  # The rest of the failover counts as the service's recovery.
@@ -121,7 +121,7 @@ class MoveDriver(_OperatorCommandDriver):
 
     def begin(self) -> None:
         for name in self.context.run.instances:
-            self._run_command(od.MovePod(name))
+            self._run_command(cmd.MovePod(name))
 
     def _own_moves(self) -> list[Move]:
         """Return the moves that this drill has started, and that no later move has superseded."""
@@ -141,7 +141,7 @@ class MoveDriver(_OperatorCommandDriver):
             context.stop_drill("another order has taken the place of its move")
         for move in moves:
             self._check_progress(move)
-        return all(move.phase not in BEFORE_SWITCH for move in moves)
+        return all(move.phase not in PHASES_BEFORE_SWITCH for move in moves)
 
     def _check_progress(self, move: Move) -> None:
         """Cut the drill short if the move has failed, was cancelled, or is blocked for too long."""
@@ -150,7 +150,9 @@ class MoveDriver(_OperatorCommandDriver):
         if move.phase is MovePhase.FAILED:
             has_tried_an_agent = move.target_host or move.avoid
             if has_tried_an_agent:
-                context.fail_check(Check.FAULT, f"the move of {move.pod} failed: {move.message}")
+                context.fail_check(
+                    DrillCheck.FAULT, f"the move of {move.pod} failed: {move.message}"
+                )
             else:
                 context.stop_drill(f"{move.pod} cannot move: {move.message}")
         elif move.phase is MovePhase.CANCELLED:
@@ -165,8 +167,8 @@ class MoveDriver(_OperatorCommandDriver):
     def undo(self) -> bool:
         context = self.context
         for move in self._own_moves():
-            if move.phase in (*BEFORE_SWITCH, MovePhase.FAILED):
-                context.run_command(od.CancelMove(move.pod))
+            if move.phase in (*PHASES_BEFORE_SWITCH, MovePhase.FAILED):
+                context.run_command(cmd.CancelMove(move.pod))
                 text = f"the move is cancelled: {move.pod} stays where it was"
                 self.record_fault_undone(context.now, text)
             elif move.phase is not MovePhase.CANCELLED:
@@ -188,9 +190,9 @@ class RestoreTestDriver(_OperatorCommandDriver):
         if backup_name is None:
             context.stop_drill("there is no backup any more")
         else:
-            self._run_command(od.StartPlan(trial_plan(backup_name)))
+            self._run_command(cmd.StartPlan(trial_plan(backup_name)))
 
-    def _find_own_restore(self) -> tuple[RunBook, Run] | None:
+    def _find_own_restore(self) -> tuple[RunBook, BackupRun] | None:
         """Return the plan's run that this drill has started, with its book. None if it is gone."""
         ledger = self.context.ledger
         for _, backup in ledger.service.backups.values():
@@ -211,14 +213,16 @@ class RestoreTestDriver(_OperatorCommandDriver):
             return True
         book, restore = book_and_restore
         results = {
-            name: restore.result(book.known(name)) for name in book.names() if restore.covers(name)
+            name: restore.result(book.results_of(name))
+            for name in book.instance_names()
+            if restore.covers(name)
         }
         if any(result.code.is_open for result in results.values()):
             return False
         self._record_outcome(book.plan, results)
         return True
 
-    def _record_outcome(self, plan_name: str, results: dict[str, Result]) -> None:
+    def _record_outcome(self, plan_name: str, results: dict[str, BackupResult]) -> None:
         """Judge the finished test by its `results`, which are by instance name."""
         context = self.context
         interrupted_codes = (ResultCode.CANCELLED, ResultCode.SUPERSEDED)
@@ -232,10 +236,10 @@ class RestoreTestDriver(_OperatorCommandDriver):
             if result.code is ResultCode.VERIFIED:
                 verified_names.append(name)
             elif result.code is not ResultCode.LEFT:  # LEFT: the work was left to another instance.
-                errors.append(f"{name}: {result.words or result.code}")
+                errors.append(f"{name}: {result.message or result.code}")
         if errors or not verified_names:
             reason = "; ".join(errors) or "nothing was tested"
-            context.fail_check(Check.FAULT, f"the test restore failed: {reason}")
+            context.fail_check(DrillCheck.FAULT, f"the test restore failed: {reason}")
         else:
             text = f"the backup was restored and tested by {', '.join(verified_names)}"
             self.record_fault_undone(context.now, text)
@@ -251,9 +255,11 @@ class RestoreTestDriver(_OperatorCommandDriver):
             # Stopping a run also suspends the plan's schedule. A drill must not change the
             # schedule, so the previous state is put back.
             suspension = book.log.suspended
-            run_orders.stop_runs(book, context.now)
+            run_commands.stop_runs(book, context.now)
             context.ledger.put_runs(replace(book.log, suspended=suspension))
-            context.ledger.put_orders(replace(book.orders, interrupted=suspension is not None))
+            context.ledger.put_plan_overrides(
+                replace(book.overrides, interrupted=suspension is not None)
+            )
             context.services_to_step.add(context.service_name)
             self.record_fault_undone(context.now, "the test restore is stopped")
         return True

@@ -18,7 +18,7 @@ After a failover of the scheduler, a new driver continues from the drill's store
 
 from holdfast.core import events as ev
 from holdfast.core.drills.context import DrillContext
-from holdfast.core.records.drills import Check, Happening
+from holdfast.core.records.drills import DrillCheck, TimelineEntryKind
 
 CONFIRMATION_SECONDS = 30.0
 """How long a driver waits for evidence that a fault has begun, or has ended."""
@@ -73,7 +73,7 @@ class FaultDriver:
             return
         at = max(at, run.ordered_at or at)  # The fault cannot precede its request.
         context.update_run(fault_at=at)
-        context.add_to_timeline(Happening.FAULT, text, at)
+        context.add_to_timeline(TimelineEntryKind.FAULT, text, at)
 
     def record_fault_undone(self, at: float, text: str) -> None:
         """Record that the fault ended at `at`, and pass the check UNDONE. The first call counts."""
@@ -86,5 +86,5 @@ class FaultDriver:
         if seconds_late > LATE_UNDO_SECONDS:
             text += f", {seconds_late:.0f} s after its time"
         context.update_run(undone_at=at)
-        context.add_to_timeline(Happening.UNDONE, text, at)
-        context.pass_check(Check.UNDONE, text)
+        context.add_to_timeline(TimelineEntryKind.UNDONE, text, at)
+        context.pass_check(DrillCheck.UNDONE, text)
