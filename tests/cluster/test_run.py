@@ -51,7 +51,7 @@ def test_one_command_leads_to_a_first_value(environment: Mapping[str, str]) -> N
     assert done.stdout == "OK\n"
     assert first in holdfast(environment, "run", "redis"), "again it only shows how to connect"
     refused = holdfast(environment, "run", "redis", "--option", "NODE_DISK=256", code=5)
-    assert "update start redis" in refused
+    assert "`holdfast -s redis update start -o SETTING=VALUE`" in refused
 
     ((service, url),) = re.findall(r"The web page: ((http://[^/]+)/v1/service/redis)", told)
     holdfast(environment, "backup", "now", "nightly", "--watch")
