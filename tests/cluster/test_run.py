@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from holdfast_playground import network, notifications, processes, scheduler
-from holdfast_playground.cluster import Cluster
+from holdfast_playground import builds, network, notifications, processes, scheduler
+from holdfast_playground.cluster import Cluster, ClusterSpec
 
 SECONDS = 120
 
@@ -19,7 +19,11 @@ SECONDS = 120
 @pytest.fixture
 def environment(tmp_path: Path) -> Iterator[Mapping[str, str]]:
     """That of a user without a playground, whose playground is ended afterwards."""
-    own = {name: value for name, value in os.environ.items() if not name.startswith("HOLDFAST_")}
+    own = {
+        name: value
+        for name, value in os.environ.items()
+        if not name.startswith("HOLDFAST_") or name.startswith("HOLDFAST_PLAYGROUND_")
+    }
     own["XDG_STATE_HOME"] = str(tmp_path)
     yield own
     holdfast(own, "playground", "down")
@@ -32,12 +36,19 @@ def holdfast(environment: Mapping[str, str], *words: str, code: int = 0) -> str:
     return done.stdout + done.stderr
 
 
+def assert_runs_the_chosen_mesos(directory: Path) -> None:
+    found, chosen = Cluster.open(directory).spec, builds.with_defaults(ClusterSpec())
+    assert found.mesos_programs == chosen.mesos_programs
+    assert found.mesos_version == chosen.mesos_version
+
+
 @pytest.mark.long
 def test_one_command_leads_to_a_first_value(environment: Mapping[str, str]) -> None:
     settings = ("NODE_DISK=128", "PASSWORD_SECRET=password", "BACKUP_REPOSITORY=archive")
     options = (word for setting in settings for word in ("--option", setting))
     told = holdfast(environment, "run", "redis", *options)
     assert told.index("Installing redis on the scheduler at") < told.index("redis was added")
+    assert_runs_the_chosen_mesos(Path(environment["XDG_STATE_HOME"]) / "holdfast" / "playground")
     (page,) = re.findall(r"The web page: (\S+)\nTo give commands there, log in as", told)
     assert holdfast(environment, "--url", page, "connect", "--", "ping") == "PONG\n"
     machines = holdfast(environment, "--url", page, "agents")
@@ -78,6 +89,7 @@ def test_its_scheduler_outlives_drills_and_ends_with_the_playground(environment,
     monkeypatch.setenv("XDG_STATE_HOME", environment["XDG_STATE_HOME"])
     directory = Path(environment["XDG_STATE_HOME"]) / "holdfast" / "playground"
     holdfast(environment, "playground", "up", "--network-namespaces", "--agents=2")
+    assert_runs_the_chosen_mesos(directory)
     url, _ = scheduler.for_many_services(directory)
     holdfast(environment, "--url", url, "run", "redis", "--option=NODE_DISK=128")
     cluster, drill = Cluster.open(directory), ("--url", f"{url}/v1/service/redis", "drill", "run")
