@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import socket
 import subprocess
 import sys
 from collections.abc import Iterator, Mapping
@@ -15,6 +16,15 @@ from holdfast_playground.cluster import Cluster, ClusterSpec
 
 SECONDS = 120
 
+WITH_OWN_DEFAULT = """
+import os
+from holdfast_cli.client import connection
+connection.DEFAULT_URL = os.environ["DEFAULT_URL"]
+from holdfast_cli.main import main
+main(prog_name="holdfast")
+"""
+"""The command line, which would otherwise install services on whichever scheduler has port 8080."""
+
 
 @pytest.fixture
 def environment(tmp_path: Path) -> Iterator[Mapping[str, str]]:
@@ -25,12 +35,15 @@ def environment(tmp_path: Path) -> Iterator[Mapping[str, str]]:
         if not name.startswith("HOLDFAST_") or name.startswith("HOLDFAST_PLAYGROUND_")
     }
     own["XDG_STATE_HOME"] = str(tmp_path)
-    yield own
-    holdfast(own, "playground", "down")
+    with socket.socket() as refusing:
+        refusing.bind(("127.0.0.1", 0))
+        own["DEFAULT_URL"] = f"http://127.0.0.1:{refusing.getsockname()[1]}"
+        yield own
+        holdfast(own, "playground", "down")
 
 
 def holdfast(environment: Mapping[str, str], *words: str, code: int = 0) -> str:
-    command = [sys.executable, "-m", "holdfast_cli.main", *words]
+    command = [sys.executable, "-c", WITH_OWN_DEFAULT, *words]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=SECONDS)
     assert done.returncode == code, done.stdout + done.stderr
     return done.stdout + done.stderr
@@ -47,6 +60,7 @@ def test_one_command_leads_to_a_first_value(environment: Mapping[str, str]) -> N
     settings = ("NODE_DISK=128", "PASSWORD_SECRET=password", "BACKUP_REPOSITORY=archive")
     options = (word for setting in settings for word in ("--option", setting))
     told = holdfast(environment, "run", "redis", *options)
+    assert f"trying {environment['DEFAULT_URL']}.\nNo scheduler for many services answers" in told
     assert told.index("Installing redis on the scheduler at") < told.index("redis was added")
     assert_runs_the_chosen_mesos(Path(environment["XDG_STATE_HOME"]) / "holdfast" / "playground")
     (page,) = re.findall(r"The web page: (\S+)\nTo give commands there, log in as", told)
