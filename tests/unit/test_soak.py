@@ -3,6 +3,7 @@
 Its cluster, schedulers and stores are made up; what judges them is the soak's own.
 """
 
+import os
 import signal
 import threading
 from collections.abc import Callable, Iterator
@@ -14,6 +15,7 @@ from random import Random
 from types import SimpleNamespace
 from typing import Any, cast
 
+import psutil
 import pytest
 from click.testing import CliRunner, Result
 
@@ -417,6 +419,23 @@ def test_the_watch_sees_too_many_that_are_taken_down(stage: Stage) -> None:
     assert ground_module.too_many_down(stage.ground) == [found, found], "both have the same answers"
     stage.scheduler.url = stage.standby.url
     assert ground_module.too_many_down(stage.ground) == [found], "nobody answers for etcd"
+
+
+@pytest.mark.parametrize(
+    ("words", "is_redis"),
+    [
+        (["redis-server", "198.18.0.15:6379"], True),
+        (["redis-server 198.18.0.15:6379", "", ""], True),
+        (["redis-server", "198.18.0.14:6379"], False),
+        (["redis-cli", "-u", "198.18.0.15:6379"], False),
+        (None, False),
+    ],
+)
+def test_redis_is_found_by_its_title_however_long_its_command_was(monkeypatch, words, is_redis):
+    process = SimpleNamespace(pid=os.getpid(), info={"cmdline": words})
+    monkeypatch.setattr(psutil, "process_iter", lambda _: [process])
+    ground = cast(Ground, SimpleNamespace(ip=lambda _: "198.18.0.15"))
+    assert bool(Ground.processes_of(ground, "redis-0")) is is_redis
 
 
 def test_what_must_not_be_is_told_in_words() -> None:

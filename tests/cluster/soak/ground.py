@@ -193,9 +193,10 @@ class Ground:
         """The processes of an instance's task."""
         if instance == "redis-0":
             # Its title, "redis-server IP:PORT", has taken the place of its environment.
+            # psutil splits a title that is longer than the command was, and no other.
             found = f"{self.ip(REDIS_AGENT)}:{REDIS_PORT}"
-            titles = ((p.pid, p.info["cmdline"]) for p in psutil.process_iter(["cmdline"]))
-            pids = [pid for pid, words in titles if words and found in words[0]]
+            titles = ((p.pid, p.info["cmdline"] or ()) for p in psutil.process_iter(["cmdline"]))
+            pids = [pid for pid, words in titles if found in " ".join(words).split()[1:2]]
             return [record for record in map(processes.record_of, pids) if record is not None]
         container = self.container(instance)
         tasks = container.tasks.values() if container is not None else ()
