@@ -7,6 +7,9 @@ scheduler, is being handed over, or is adopted. An operator can also give an ins
 `of_adoption` yields conditions: the faults, and the work under way, that operators are shown.
 `summary.py` calls it with the view, a snapshot of the service. `instances.py` skips the instances
 that are not adopted, so this module reports when such an instance is down.
+
+This module also reports "twins". A twin is a second copy of an adopted instance, which the old
+scheduler has created on other volumes.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -36,6 +39,7 @@ def of_adoption(view: View) -> Iterator[Condition]:
         return
     instance_states = list(instance_adoption_states(view))
     unadopted = _names_left_to_adopt(view)
+    # For each of these instances whose agent lacks one of its volumes, a text that says so.
     why_lost_by_name = {
         name: why for name, why in view.adoption_lost_volumes.items() if name in unadopted
     }
@@ -63,9 +67,8 @@ def _progress_condition(
 
     The condition is a warning if the adoption waits for an operator, or has stopped advancing.
     """
-    text, awaited_command = adoption_summary_without_twins(
-        view
-    )  # The command is "" if no operator is needed.
+    # `awaited_command` is what an operator must type next, or "" if no operator is needed.
+    text, awaited_command = adoption_summary_without_twins(view)
     change_times = [state.pod.adoption.since for state in instance_states if state.pod.adoption]
     last_change = max([adoption.since, *change_times]) or view.core_started_at
     is_stalled = view.taken_at - last_change >= STALLED_SECONDS
@@ -104,12 +107,19 @@ def _of_down_instance(
     """Yield at most one condition for an instance that is not adopted, and does not serve.
 
     `state_text` follows the name of the instance, for example "belongs to Marathon".
+
+    The first case that applies decides:
+
+    1. Its agent lacks one of its volumes: INSTANCE_DOWN.
+    2. It was stopped as a part of the handover, and not long ago: INSTANCE_RESTARTING.
+    3. It belongs to a suspended Marathon app: no condition.
+    4. Otherwise: INSTANCE_DOWN.
     """
     handover = pod.adoption
     assert handover is not None
     subject = instance_subject(pod.name)
-    # The stop is planned if the old scheduler must start the instance after getting it back, or if
-    # the instance has no old task that could have failed.
+    # `owed` means that the instance was given back, and the old scheduler has yet to start it.
+    # `tasks` are the old scheduler's tasks. Without any, no task can have failed.
     is_planned = handover.owed or not handover.tasks
     since = handover.since if is_planned else handover.tasks[0].since
     if pod.name in why_lost_by_name:
@@ -142,6 +152,7 @@ def _describe_outage(view: View, pod: Pod, old_scheduler: OldScheduler) -> str:
     is_being_handed_over = not pod.is_run_by_old_scheduler
     if is_being_handed_over:
         return f"is not ready. {view.adoption_wait_reason}. {if_lost}"
+    # An `uncertain` task may still run on an agent that the master cannot reach.
     if pod.reservation and any(task.uncertain for task in pod.old_tasks):
         return f"its agent {pod.reservation.hostname} cannot be reached. Bring it back. {if_lost}"
     if old_scheduler is OldScheduler.DCOS_COMMONS:

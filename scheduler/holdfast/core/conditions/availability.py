@@ -10,10 +10,14 @@ the instances of a pod type share their work:
 
 - `min-serving-copies`: the instances replicate their data, and an empty instance can be refilled
   while this many other instances serve.
-- `lost-majority`: the instances form a quorum, and need a majority.
+- `lost-majority`: the instances form a quorum, and need a majority. The value is a text for
+  operators. This module only tests whether the key is set.
 - An endpoint with a `role`: one instance, the leader, accepts the writes.
 
 Where svc.yml does not say enough, the result says "may".
+
+An instance is "doubted" if it counts as ready, but a fault such as a full volume may keep it from
+serving. The estimate does not rely on a doubted instance.
 """
 
 from collections import Counter
@@ -97,8 +101,8 @@ class Availability:
     next_failure: NextFailureEffect | None = None
     """The effect of the next failure. It is None unless the state is SERVING or DEGRADED."""
     assumes_replicas: bool = False
-    """Whether the result is only true if all data has spare replicas. Such a result is false for
-    data that has one replica, and for writes that need all replicas."""
+    """Whether the result assumes that all data has spare replicas. For example, Kafka serves with 2
+    of 3 brokers, but not a topic that has one replica, and not writes that need all replicas."""
 
     def __str__(self) -> str:
         present = f"{self.state.capitalize()}: {self.reason}"
@@ -143,8 +147,14 @@ def service_availability(view: View, conditions: Collection[Condition]) -> Avail
     """Return the availability of the service, or None if the service should run no server.
 
     `conditions` are all conditions of the service and of its scheduler.
+
+    1. If the scheduler does not know the present state of the tasks, the result is UNKNOWN.
+    2. Otherwise the pod type in the worst state gives the state and the reason.
+    3. If the clients are served, the forecast for the next failure is added.
     """
     specs = list(_pod_types_that_serve_clients(view))
+    # A service that awaits an adoption starts nothing until it takes over the instances of
+    # dcos-commons or Marathon.
     if not specs or view.uninstalling is not None or awaits_adoption(view):
         return None
     for condition in conditions:
@@ -158,11 +168,13 @@ def service_availability(view: View, conditions: Collection[Condition]) -> Avail
     results = [_assess_pod_type(view, spec, doubts, show_type=len(specs) > 1) for spec in specs]
     worst = min(results, key=_worst_first)
     if worst.next_failure is None:
-        return worst
+        return worst  # Not all clients are known to be served, so there is no forecast.
 
     # The next failure can hit any pod type, so the worst forecast of all pod types counts.
     forecasts = {result.next_failure for result in results}
     worst_forecast = next(forecast for forecast in NextFailureEffect if forecast in forecasts)
+    # If each instance holds only a part of the data, then "all clients are served without that
+    # instance" is only true if its part has a replica on another instance.
     assumes_replicas = False
     for spec, result in zip(specs, results, strict=True):
         counts_on_spares = (
@@ -189,9 +201,11 @@ def _pod_types_that_serve_clients(view: View) -> Iterator[PodSpec]:
     service = view.service
     last_deployed = view.configs.get(view.deployed_config_id or "")
     for target_spec in service.pods:
+        # While a pod type grows from 3 to 5 instances, this lowers `count` to the present members.
         spec = with_present_members(target_spec, last_deployed, view.pods)
         if not is_needed_by_clients(service, spec):
             continue
+        # The `vital_tasks` are the long-running tasks without which an instance does not serve.
         tasks_by_instance = (planned_tasks(service, spec.type, i) for i in range(spec.count))
         if any(spec.vital_tasks.intersection(tasks) for tasks in tasks_by_instance):
             yield spec
@@ -205,6 +219,8 @@ def _doubted_instances(view: View, conditions: Collection[Condition]) -> dict[st
     for condition in conditions:
         if condition.code not in _DOUBT_CODES:
             continue
+        # A condition that is only INFO raises no doubt. The exception is an instance that does not
+        # answer whether it leads, because its machine may be dead.
         if condition.severity <= INFO and condition.code is not ConditionCode.ROLE_UNANSWERED:
             continue
         names: Iterable[str] = condition.instances
@@ -220,10 +236,11 @@ def _is_ready(view: View, spec: PodSpec, pod: Pod) -> bool:
     """Return whether a server of the instance runs, and has passed its checks."""
     if is_down_and_not_serving(view, pod.name) or pod.name in view.maintenance.unready:
         return False
+    # `pod.servers` are its tasks, even if an old scheduler still runs them during an adoption.
     if not any(task.running and _is_vital(view, spec, pod, task) for task in pod.servers):
         return False
     if is_fenced(view, pod):
-        return False  # A later launch has taken its replicated volume, so it cannot write.
+        return False  # A later launch has taken its volume in Ceph, so it cannot write.
     return not waits_for_health_check(view, pod)
 
 
@@ -235,10 +252,14 @@ def _is_vital(view: View, spec: PodSpec, pod: Pod, task: Task) -> bool:
 def _assess_pod_type(
     view: View, spec: PodSpec, doubts: Mapping[str, ConditionCode], show_type: bool
 ) -> Availability:
-    """Return the availability of one pod type, without relying on a doubted instance.
+    """Return the availability of one pod type. With `show_type`, the reason names the pod type.
 
-    If the other instances are not enough, and the doubted instances would change the state, the
-    state is UNKNOWN. With `show_type`, the reason names the pod type.
+    The result is first computed without the doubted instances. If all clients are then served, it
+    stands. Otherwise the first of these cases corrects it:
+
+    1. The first deployment is still under way: STARTING.
+    2. The state would be another one if the doubted instances did serve: UNKNOWN.
+    3. There is an outage, but tasks on unreachable agents may still run: the reason says so.
     """
     pods = recorded_instances(view, spec)
     ready = {pod.name for pod in pods if _is_ready(view, spec, pod)}
@@ -250,6 +271,7 @@ def _assess_pod_type(
         return _with_doubts_explained(result, doubted, doubts)
 
     is_first_deployment = view.deployed_config_id is None and not view.updating
+    # An adoption takes over a service that already runs, so such a service is not STARTING.
     if is_first_deployment and not is_deployed_by_adoption(view):
         return Availability(AvailabilityState.STARTING, f"{len(ready)} {of_total} ready")
     if doubted and _availability_with(view, spec, ready, of_total).state is not result.state:
@@ -289,6 +311,9 @@ def _availability_with(
     """Return the availability of the pod type if exactly the instances in `serving` serve.
 
     `of_total` is the text that follows their number, such as "of 3".
+
+    The tests go from worst to best: no instance, no quorum, no sound leader, too few instances for
+    all requests, and finally DEGRADED or SERVING.
     """
     serving_count = len(serving)
     share = f"{serving_count} {of_total}"
@@ -304,6 +329,7 @@ def _availability_with(
     if lacks_instances and present_effect is not NextFailureEffect.TOLERATED:
         return Availability(AvailabilityState.IMPAIRED, f"{share} ready; some requests may fail")
 
+    # The next failure is assumed to hit the host with the most serving instances.
     next_failure = _effect_if_serving(view, spec, serving_count - _most_on_one_host(view, serving))
     if lacks_instances:
         return Availability(AvailabilityState.DEGRADED, f"serving with {share}", next_failure)
@@ -327,11 +353,14 @@ def _leader_endpoints(view: View, spec: PodSpec) -> list[str]:
 
 def _may_be_sharded(view: View, spec: PodSpec) -> bool:
     """Return whether each instance may hold only a part of the data, as a Kafka broker does."""
+    # With `min-serving-copies: 0`, an empty instance needs no other instance to get its data. With
+    # a leader, one instance takes all writes. Neither kind of pod type counts as sharded.
     return spec.keeps_data and spec.min_serving_copies != 0 and not _leader_endpoints(view, spec)
 
 
 def _effect_if_serving(view: View, spec: PodSpec, serving_count: int) -> NextFailureEffect:
     """Return the effect on clients, according to svc.yml, if only this many instances serve."""
+    # The loss is, from the worst: the last instance, the majority, too many copies, or None.
     loss = worst_loss(spec, serving_count)
     if loss is LossKind.LAST_INSTANCE:
         return NextFailureEffect.STOPS_SERVICE
@@ -342,14 +371,13 @@ def _effect_if_serving(view: View, spec: PodSpec, serving_count: int) -> NextFai
             else NextFailureEffect.LOSES_QUORUM
         )
     if loss is LossKind.MAJORITY:
-        return (
-            NextFailureEffect.MAY_STOP_WRITES
-        )  # A primary may need fewer standbys, and a shard fewer peers.
+        # svc.yml has no `lost-majority`, so the service may work with less than a majority.
+        return NextFailureEffect.MAY_STOP_WRITES
     if loss is LossKind.COPIES:
         return NextFailureEffect.UNKNOWN  # Fewer instances serve than `min-serving-copies`.
     declares_replication = spec.min_serving_copies is not None or bool(spec.lost_majority)
     if spec.keeps_data and not declares_replication:
-        return NextFailureEffect.UNKNOWN
+        return NextFailureEffect.UNKNOWN  # Nothing says that another instance has the same data.
     lost_count = spec.count - serving_count
     if _may_be_sharded(view, spec) and lost_count > max(spec.max_unavailable, 1):
         return NextFailureEffect.UNKNOWN  # The lost instances may have most copies of one shard.
@@ -367,7 +395,7 @@ def _leader_problem(
         AvailabilityState.UNKNOWN, f"{share} ready, but the leader is not known"
     )
     role = view.endpoint_roles.get(endpoint)
-    if role is None:
+    if role is None:  # Not all instances have been asked yet whether they lead.
         return leader_unknown
     # These instances say that they lead, but the scheduler sends them no clients.
     unconfirmed_leaders = role.withheld

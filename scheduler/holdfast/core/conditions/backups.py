@@ -7,6 +7,9 @@ The scheduler's backup code has already found most faults, and lists them as "fi
 which is a snapshot of the service. `of_backups` turns the findings into conditions, the faults that
 operators are shown. It also adds three faults that have no finding: a failed run in which no single
 attempt has failed, a stalled transfer, and an unchecked repository. `summary.py` calls it.
+
+A finding whose kind begins with TRIAL is about a test restore. Each instance of the pod type has
+its own attempt, and its own result, within a run.
 """
 
 from collections.abc import Iterator
@@ -68,6 +71,7 @@ def of_backups(view: View) -> Iterator[Condition]:
 def _condition_of_finding(
     view: View, finding: BackupFinding, code: ConditionCode, command_format: str
 ) -> Condition:
+    """Return the condition for the finding. A command in the finding overrides the format."""
     # The owner is an instance or a pod type. Without a plan, it is the name of a repository.
     plan_name, owner = finding.subject
     subject = (
@@ -85,7 +89,11 @@ def _condition_of_finding(
 
 
 def _code_of_failed_plan(view: View, plan_name: str) -> ConditionCode:
-    """Return the code for a failure that says nothing against any existing backup."""
+    """Return the code for a plan that could not do its work.
+
+    A test restore that could not be carried out is BLOCKED. It is not TEST_RESTORE_FAILED, which
+    would mean that the backup itself is bad.
+    """
     makes_backups = plan_name in view.service.backups  # Otherwise it is the plan of a test restore.
     return ConditionCode.BACKUP_FAILED if makes_backups else ConditionCode.TEST_RESTORE_BLOCKED
 
@@ -120,9 +128,12 @@ def _of_failed_runs_without_finding(view: View) -> Iterator[Condition]:
     for plan in view.plans:
         if plan.name not in pod_type_by_plan or plan.name in reported_plans:
             continue
+        # `errors` says why the latest run has failed. An `interrupted` plan was paused by an
+        # operator.
         if not plan.errors or plan.interrupted:
             continue
         last_run = view.backup_runs[plan.name].latest if plan.name in view.backup_runs else None
+        # `ended` and `began` are times.
         since = (last_run.ended or last_run.began) if last_run else view.core_started_at
         code = _code_of_failed_plan(view, plan.name)
         if last_run is not None and _was_only_cancelled(view, plan.name, last_run):
@@ -146,6 +157,7 @@ def _pod_types_by_plan(view: View) -> dict[str, str]:
 def _was_only_cancelled(view: View, plan_name: str, run: BackupRun) -> bool:
     """Return whether the run is incomplete only because an operator has cancelled parts of it."""
     bad_codes = set()
+    # `view.results` has the results of recent runs, by plan and by the name of the instance.
     for (results_plan, name), instance_results in view.results.items():
         if results_plan != plan_name or not run.covers(name):
             continue

@@ -5,8 +5,8 @@ A condition is a fault, or work under way, that operators are shown. `summary.py
 
 - An operator has started the maintenance of a host, and an instance still runs there. The operator
   must not switch the host off yet.
-- The disruption check of an instance has refused a stop for a long time. That check is an external
-  check in svc.yml, which the scheduler asks before it stops an instance on purpose.
+- The disruption check of an instance has refused a stop for a long time. That check is defined
+  in svc.yml. The scheduler asks it before each stop on purpose, and the service can say "not now".
 """
 
 from collections.abc import Collection, Iterator
@@ -47,6 +47,7 @@ def of_blocked_stops(view: View) -> Iterator[Condition]:
 
 def _delays_maintenance(view: View, name: str, stop: PendingMaintenanceStop) -> Condition:
     """Return the condition of an instance on a host in maintenance. It is only INFO at first."""
+    # A cordon is the record of an operator's `maintenance start` on a host.
     maintenance_began = view.maintenance.cordons[stop.host].at
     has_waited_long = view.taken_at - maintenance_began >= STUCK_SECONDS
     refusal = view.maintenance.refused_stops.get(name)
@@ -70,6 +71,7 @@ def _of_long_refusals(view: View, already_reported: Collection[str]) -> Iterator
         refused_seconds = view.taken_at - refusal.since
         if refused_seconds < REFUSAL_GRACE_SECONDS:
             continue
+        # `refusal.reason` is why the stop is wanted, and `refusal.why` is the check's answer.
         text = (
             f"{name} is to stop, because {refusal.reason}. Its disruption check has refused"
             f" that for {duration(refused_seconds)}: {refusal.why}"
@@ -89,6 +91,7 @@ def pending_maintenance_stops(view: View) -> dict[str, PendingMaintenanceStop]:
     for name, pod in view.pods.items():
         if pod.reservation is None or pod.reservation.hostname not in hosts_in_maintenance:
             continue
+        # Such a task runs on a reachable agent, and the scheduler has not begun to kill it.
         if any(task.live and task.stop_cause is None and not task.uncertain for task in pod.tasks):
             why = _explain_pending_stop(view, name)
             pending_stops[name] = PendingMaintenanceStop(pod.reservation.hostname, why)
@@ -96,7 +99,8 @@ def pending_maintenance_stops(view: View) -> dict[str, PendingMaintenanceStop]:
 
 
 def _explain_pending_stop(view: View, name: str) -> str:
-    # The refusal is preferred, because it stays the same while the check is asked again.
+    # The last refusal is preferred to the present reason for the wait. The check is asked again and
+    # again, and the text should not change each time.
     if refusal := view.maintenance.refused_stops.get(name):
         return f"its disruption check does not allow stopping it: {refusal.why}"
     explanation = view.explanations.get(name)

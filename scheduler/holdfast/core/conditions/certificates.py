@@ -61,6 +61,7 @@ def _of_authority(view: View) -> Iterator[Condition]:
     authority = view.signer
     if authority is None:
         return
+    # Clients trust the authority until the first certificate in its chain expires.
     seconds_left = authority.trusted_until - view.taken_at
     if seconds_left >= AUTHORITY_WARNING_SECONDS:
         return
@@ -68,12 +69,14 @@ def _of_authority(view: View) -> Iterator[Condition]:
     if authority.earlier_expiring_issuer:
         issuer_name, _issuer_expiry = authority.earlier_expiring_issuer
         text += f" with {issuer_name}, which is above it in its chain"
+    # Only the scheduler's own authority can be rotated, and so has a stage of rotation.
     is_given_by_operator = authority.stage is None
     if is_given_by_operator:
         text += ". Change --tls-ca-certificate, and restart the scheduler"
         command = ""
     else:
         command = "holdfast certificates rotate"
+    # The condition cannot have begun before the service was running.
     since = max(authority.trusted_until - AUTHORITY_WARNING_SECONDS, _in_use_since(view))
     yield make_condition(
         ConditionCode.AUTHORITY_EXPIRING, SERVICE, since, text, command, _severity(seconds_left)
@@ -100,7 +103,8 @@ def _of_instance(view: View, name: str, pod: Pod) -> Iterator[Condition]:
         return
     authority = view.signer
     if authority is not None and authority.ends - expires_at < DAY:
-        # A new certificate would expire with the authority. The authority's condition has the fix.
+        # The authority's own certificate `ends` at about the same time, and no new certificate
+        # would last longer. So a restart does not help. The authority's condition has the fix.
         return
     launched_at = min(task.launched_at for task in live_tasks)
     since = max(expires_at - CERTIFICATE_WARNING_SECONDS, launched_at)

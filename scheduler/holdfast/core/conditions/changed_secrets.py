@@ -35,6 +35,7 @@ class ChangedSecrets:
         "" if no secret differs.
         """
         hints = ""
+        # This maps the path of each secret that has changed to the history of its values.
         changed_paths = self._view.shortage.versions
         for path in changed_paths:
             instances_by_value = self._running_instances_by_value(path)
@@ -50,7 +51,8 @@ def _value_number(view: View, pod: Pod, task: Task, path: str) -> int | None:
     """
     secrets = view.spec_at_launch(pod, task).secrets
     if has_references(pod.executor or {}):
-        return None  # The agent has resolved the secrets, and not the scheduler.
+        # The launch only had references to the secrets, and the agent has fetched their values.
+        return None
     if not any(secret.secret == path for secret in secrets):
         return None
     return secret_version_at(view.shortage.versions[path], task.launched_at)

@@ -6,7 +6,8 @@ latest results in memory as `view.evidence`, where the view is a snapshot of the
 expires if no new report arrives. So a check that hangs is noticed, too.
 
 `summary.py` calls `of_checks`, which yields conditions: the faults that operators are shown. The
-API and the notifications use the other public functions.
+other public functions say whether an instance passes its checks, and list its warnings. Other
+modules of this package, the API and the notifications use those functions.
 """
 
 from collections.abc import Iterator
@@ -38,6 +39,7 @@ def of_checks(view: View) -> Iterator[Condition]:
 
     An instance gets each code only once. If several tasks have a code, the first task is reported.
     """
+    # This appends a hint to the text of a failure if a secret has changed, which may be the cause.
     changed_secrets = ChangedSecrets(view)
     for name, pod in _instances_to_inspect(view):
         first_by_code: dict[ConditionCode, Condition] = {}
@@ -88,7 +90,16 @@ def _names_of_tasks_with_checks(view: View) -> set[str]:
 def _of_task(
     view: View, name: str, task: Task, changed_secrets: ChangedSecrets
 ) -> Iterator[Condition]:
-    """Yield the conditions of the checks of one task of the instance `name`."""
+    """Yield the conditions of the checks of one task of the instance `name`.
+
+    A task can have several of these at once:
+
+    1. The output of a check has a note.
+    2. The readiness check has passed before, and now fails.
+    3. The health check fails.
+    4. The executor's last report has expired, or no report has come.
+    5. The health check has not passed since the task started.
+    """
     if not _has_active_checks(task):
         return
     pod = view.pods[name]
@@ -141,7 +152,7 @@ def _of_lost_readiness(
 def _of_failing_health_check(
     view: View, name: str, task: Task, changed_secrets: ChangedSecrets
 ) -> Iterator[Condition]:
-    """Yield a condition if the health check of the task has failed for long enough to count."""
+    """Yield a condition if the health check of the task fails, and not only for a moment."""
     check = view.evidence.failing_checks.get(task.id, {}).get(HEALTH)
     if check is None or not check.counts(view.taken_at):
         return
@@ -158,7 +169,13 @@ def _output_suffix(check: FailingCheck) -> str:
 
 
 def _of_missing_result(view: View, pod: Pod, task: Task) -> Iterator[Condition]:
-    """Yield a condition for a task that has no fresh report, if a report is expected by now."""
+    """Yield a condition for a task that has no fresh report, if a report is expected by now.
+
+    1. The agent refuses to run a check: the condition quotes the reason.
+    2. A report has come, but has expired: the gap begins at its last result.
+    3. No report has come: the gap begins when the first report could have come. This is only
+       reported once it is overdue, and if the executor sends reports on this task at all.
+    """
     code = ConditionCode.CHECKS_UNREPORTED
     subject = instance_subject(pod.name)
     command = f"holdfast logs {pod.name}"
@@ -170,6 +187,7 @@ def _of_missing_result(view: View, pod: Pod, task: Task) -> Iterator[Condition]:
         )
         return
 
+    # This is INFO shortly after the task has started or the scheduler has subscribed, else WARNING.
     severity = severity_of_missing_report(view, task.since, STALE_RESULT_SECONDS)
     subscribed_since = view.evidence.listening_since
     if report is not None:
@@ -286,6 +304,7 @@ def lost_readiness(view: View, task: Task) -> FailingCheck | None:
     A failure that has only just begun does not count yet.
     """
     check = view.evidence.failing_checks.get(task.id, {}).get(READINESS)
+    # Once a task has become available, `task.ready` stays true even if its check fails later.
     if check is None or not task.ready or not _has_active_checks(task):
         return None
     return check if check.counts(view.taken_at) else None
@@ -307,4 +326,5 @@ def _is_reported(view: View, pod: Pod, task: Task) -> bool:
 
 def _executor_sends_reports(pod: Pod) -> bool:
     """Return False for an old executor, which only sends a status update when a result changes."""
+    # EVIDENCE is the feature of an executor's release that sends the periodic reports.
     return EVIDENCE in release_of(pod.executor).features

@@ -6,7 +6,8 @@
 - The service has declined a maintenance window, or an agent is deactivated.
 
 `of_cluster` yields these as conditions, which are the faults that operators are shown. `summary.py`
-calls it with the view, a snapshot of the service. `view.link` describes the subscription to Mesos.
+calls it with the view, a snapshot of the service. `view.mesos_link` says how far the master has
+confirmed the recorded state of the tasks.
 """
 
 from collections.abc import Iterator, Mapping
@@ -49,13 +50,21 @@ def of_cluster(view: View) -> Iterator[Condition]:
 
 
 def _of_unconfirmed_tasks(view: View) -> Iterator[Condition]:
-    """Yield at most one condition while the state of tasks is known only from the records."""
+    """Yield at most one condition while the state of tasks is known only from the records.
+
+    The first case that applies is reported:
+
+    1. The master does not answer the reconciliation of some instances, which are called "silent".
+       That happens if their agent has not registered with a new master.
+    2. The reconciliation after a subscription is still running.
+    3. Executors have missed the report that they send once a minute.
+    """
     if not view.connected:
         return  # `scheduler.py` reports the lost subscription.
     code = ConditionCode.TASKS_UNCONFIRMED
     link = view.mesos_link
-    since = link.changed_at
-    # An instance that counts as failed has a decision of the recovery, and its own condition.
+    since = link.changed_at  # when the subscription last began or ended
+    # An instance in `recovery_decisions` already counts as failed, and has its own condition.
     silent_instances = sorted(
         name for name in link.silent_instances if name not in view.recovery_decisions
     )
@@ -99,7 +108,8 @@ def _missed_reports_condition(view: View, last_report_by_name: Mapping[str, floa
     text += " Check that the agent runs, that its disk responds, and that it reaches the master"
 
     code = ConditionCode.TASKS_UNCONFIRMED
-    # An executor whose last report is from this time or earlier has missed two reports.
+    # A report is overdue OVERDUE_SECONDS after the previous one, and the next is due EVERY_SECONDS
+    # later. So an executor whose last report is from this time or earlier has missed two reports.
     two_reports_ago = view.taken_at - OVERDUE_SECONDS - EVERY_SECONDS
     if any(last_report_by_name[name] <= two_reports_ago for name in leaders):
         severity = ERROR
@@ -150,6 +160,7 @@ def _of_declined_maintenance(view: View) -> Iterator[Condition]:
     code = ConditionCode.MAINTENANCE_DECLINED
     for answer in view.maintenance.inverse_offer_answers.values():
         window = answer.window
+        # `refusal` is why the scheduler has declined, and is "" if it has accepted.
         if not answer.refusal or window.is_over(view.taken_at):
             continue
         start = datetime.fromtimestamp(window.start, UTC)

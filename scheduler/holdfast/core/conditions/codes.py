@@ -434,7 +434,8 @@ class ConditionCode(StrEnum):
     )
     """The certificate of the scheduler's API expires soon, or has expired."""
 
-    # Volumes.
+    # Volumes. A volume is "retired" when its instance has left it. It is kept until it is
+    # destroyed.
     VOLUME_FILLING = "volume-filling", WARNING, "is nearly full", _WRITES_WILL_FAIL
     """The data on a volume has nearly reached the size of the volume."""
     DISK_FILLING = "disk-filling", WARNING, "is nearly full", _WRITES_WILL_FAIL
@@ -477,7 +478,7 @@ class ConditionCode(StrEnum):
         "has the wrong data on its volume",
         "No task starts on what is there, and it is left as it is. The right data may still exist.",
     )
-    """The directory of a volume is another directory, or has older data than before."""
+    """The directory of a volume was exchanged, or has older data than before."""
     VOLUME_KEY_MISSING = (
         "volume-key-missing",
         WARNING,
@@ -520,7 +521,7 @@ class ConditionCode(StrEnum):
         "A scheduler of dcos-commons before 0.57.3 in that role destroys such a volume while no"
         " task uses it.",
     )
-    """Reservations in a role that is shared with other frameworks still have an old label."""
+    """Reservations in a shared role have a label that old dcos-commons takes for its own."""
     GROWTH_INACTIVE = "growth-inactive", WARNING, "has volumes that cannot grow", _WRITES_WILL_FAIL
     """An old executor does not measure its volumes, so `grow` of svc.yml has no effect."""
     GROWTH_PROPOSED = "growth-proposed", CRITICAL, "is nearly full", _WRITES_WILL_FAIL
@@ -667,7 +668,7 @@ class ConditionCode(StrEnum):
         "has no near copy",
         "The data is not affected, but reads go to other zones.",
     )
-    """The copy of a volume that svc.yml requires on the host or in the zone does not exist."""
+    """svc.yml requires a Ceph copy on the instance's host or in its zone, and none is there."""
 
     # The operator's policy: the rules ("guardrails") in the file of `--policy`.
     POLICY_UNUSABLE = (
@@ -692,7 +693,7 @@ class ConditionCode(StrEnum):
     )
     """The service breaks a rule of the policy."""
 
-    # Backups.
+    # Backups. They are kept in repositories. A test restore proves that a backup can be restored.
     BACKUP_FAILED = "backup-failed", ERROR, "fails", _ONLY_OLDER_BACKUPS
     """A backup has failed."""
     BACKUP_LATE = "backup-late", WARNING, "is late", _ONLY_OLDER_BACKUPS

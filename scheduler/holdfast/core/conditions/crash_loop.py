@@ -62,7 +62,7 @@ def failed_tasks(view: View, pod: Pod | None) -> Iterator[tuple[TaskSpec, Task]]
     if pod is None:
         return
     for task in pod.tasks:
-        # `failures` counts the failures in a row. `failed` is the last failure, which is kept.
+        # `failure_count` counts the failures in a row. `last_failure` stays after a recovery.
         if not task.failure_count and not task.last_failure:
             continue
         launched_specs = view.spec_at_launch(pod, task).tasks
@@ -79,6 +79,7 @@ def crash_loop(view: View, pod: Pod | None) -> CrashLoop | None:
     for spec, task in failed_tasks(view, pod):
         if task.failure_count < LOOP_FAILURES:
             continue
+        # The loop is over if the task is back at its goal, and has stayed there for a while.
         if not keeps_failing(spec, task) and not _has_just_restarted(task, view.taken_at):
             continue
         is_essential_server = spec.essential and spec.goal is Goal.RUNNING
@@ -90,7 +91,8 @@ def crash_loop(view: View, pod: Pod | None) -> CrashLoop | None:
 def _has_just_restarted(task: Task, now: float) -> bool:
     """Return whether the task has not yet run long enough to prove that its loop is over."""
     if has_code(task.stop_cause, CauseCode.PEER_REPLACED):
-        # The task is being restarted because another instance was replaced. That fixes no loop.
+        # The scheduler has killed the task because another instance was replaced. The task does not
+        # run now, but the kill proves nothing. So the time since its launch decides.
         return now - task.launched_at < LOOP_SECONDS
     return task.running and now - task.since < LOOP_SECONDS
 
@@ -101,6 +103,7 @@ def _loop_start(view: View, pod: Pod, task: Task) -> float:
     last_failure = task.last_failure
     if last_failure is None:
         return down_since
-    # The record also counts failures from before this loop. Then its first time is too early.
+    # `last_failure` describes a series: `times` failures, from the time `first` to the time `at`.
+    # The series can include failures from before this loop. Then `first` is too early.
     counts_only_this_loop = last_failure.times == task.failure_count
     return min(down_since, last_failure.first if counts_only_this_loop else last_failure.at)

@@ -30,7 +30,8 @@ def of_damaged_volumes(view: View, pod: Pod | None) -> Iterator[Condition]:
     """Yield a condition for each volume of the instance that exists, but cannot be mounted."""
     for volume in replicated_volumes_of(view, pod):
         if why_image_missing(view.replicas, volume):
-            continue
+            continue  # `replicated_volumes.py` reports a missing image.
+        # The evidence is a series of failed launches, with the error of the mount.
         if evidence := find_damage(view, volume):
             launch_failure, agent_message = evidence
             yield _damage_condition(view, volume, launch_failure, agent_message)
@@ -66,7 +67,11 @@ def last_good_snapshot(view: View, volume: ReplicatedVolume) -> Snapshot | None:
 
 
 def _known_good_until(view: View, volume: ReplicatedVolume) -> float | None:
-    """Return the latest time before the fault at which the volume is known to have worked."""
+    """Return the latest time before the fault at which the volume is known to have worked.
+
+    Without known damage, that is when the server's crash loop began. With damage, it is the later
+    of the last scheduled snapshot before the failed launch, and the last healthy measurement.
+    """
     evidence = find_damage(view, volume)
     if evidence is None:
         loop = crash_loop(view, view.pods.get(volume.pod))
@@ -74,6 +79,8 @@ def _known_good_until(view: View, volume: ReplicatedVolume) -> float | None:
 
     launch_failure, _agent_message = evidence
     # The schedule only takes a snapshot of a volume that works.
+    # `launch_failure.first` and `launch_failure.at` are the times of the first and the last
+    # failure.
     good_times = [
         snapshot.at
         for snapshot in _kept_snapshots(view, volume)

@@ -27,6 +27,7 @@ from holdfast.core.view import View
 from holdfast.service.instance_names import type_of
 from holdfast_executor.contract.volume_use import VANISHED
 
+# A failover starts an instance on another agent with its replicated volumes.
 _FAILOVER_KEEPS_DATA = (
     "Its data is in its storage, not on that agent. A failover keeps all that it has synced."
 )
@@ -97,7 +98,18 @@ def _affected_names(subject: Subject, other_instances: Iterable[str]) -> tuple[s
 def _why_data_may_be_lost(
     view: View, code: ConditionCode, subject: Subject, pods: Sequence[Pod]
 ) -> str | None:
-    """Return a sentence if the data of an instance is lost or in doubt, and otherwise None."""
+    """Return a sentence if the data of an instance is lost or in doubt, and otherwise None.
+
+    The first reason that applies is returned:
+
+    1. The encryption key of a volume was destroyed ("shredded").
+    2. The directory of a volume was exchanged, or has older data than before.
+    3. A volume cannot be found.
+    4. Ceph lacks the image of a volume, or denies access to it.
+
+    Reasons 2 to 4 concern an entire instance. So they are not added to a condition about a single
+    volume or backup, for example.
+    """
     if unreadable_volumes := list(_volumes_with_shredded_key(view, pods)):
         return (
             f"The data on {', '.join(unreadable_volumes)} is lost: its key was shredded. Restore"
@@ -134,15 +146,17 @@ def _has_vanished_volume(view: View, pod: Pod) -> bool:
     """Return whether a local or a replicated volume of the instance cannot be found."""
     if any(_has_vanished(view, volume) for volume in pod.local_volumes):
         return True
+    # Ceph lacks the image of a recorded volume, or a volume has neither a record nor an image.
     if missing_images(view, pod) or unknown_volumes(view, pod):
         return True
-    # After a rebuild of the scheduler's state, it may be that no storage has a volume for it.
+    # If the scheduler's lost records were rebuilt from Mesos, the record names no volume. Then the
+    # volume is searched in the storages, and may not be found.
     return is_without_volume(view, pod)
 
 
 def _has_vanished(view: View, volume: Volume) -> bool:
     """Return whether the volume's directory is gone. A measurement overrides the stored fault."""
-    if volume.vanished is not None:
+    if volume.vanished is not None:  # the stored time since which the directory is gone
         return True
     measurement = view.evidence.volumes.get(volume.id)
     if measurement is not None:
@@ -173,6 +187,7 @@ def _impact_by_kind_of_volume(
     """Return the sentence of the code, adapted to the kind of volumes that the instances have."""
     is_agent_lost = code in _AGENT_LOST
     if is_agent_lost:
+        # The data of an instance outlives its agent if its volumes are replicated.
         replicated_count = sum(pod.data_outlives_agent for pod in pods)
         if 0 < replicated_count < len(names):
             return f"{code.data} Those with replicated volumes keep their data in a failover."

@@ -51,7 +51,10 @@ def of_decommission(view: View) -> Iterator[Condition]:
 
 
 def _find_obstacle(view: View, pod: Pod) -> _RemovalObstacle | None:
-    """Return why the instance cannot continue, or None if it may still succeed by itself."""
+    """Return why the instance cannot continue, or None if it may still succeed by itself.
+
+    The obstacles are a lost agent, an operator's pause, and a crash loop that does not end.
+    """
     reservation = pod.reservation
     if reservation is None or not pod.tasks:
         return None
@@ -63,6 +66,7 @@ def _find_obstacle(view: View, pod: Pod) -> _RemovalObstacle | None:
     for task in pod.tasks:
         if task.state is TaskState.GONE_BY_OPERATOR:
             return _RemovalObstacle(f"its agent {host} was marked gone", task.since)
+        # An `uncertain` task may still run on an agent that the master cannot reach.
         if task.uncertain and not pod.has_live_tasks:
             return _RemovalObstacle(unreachable, task.since)
     agent_lost_since = view.unreachable_agents.get(reservation.agent_id)

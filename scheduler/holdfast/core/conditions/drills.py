@@ -5,8 +5,8 @@ probe writes to the service. The drill fails if one of its checks fails: for exa
 cannot be undone, or if acknowledged writes are lost. One execution of a drill is a "run".
 
 `of_drills` yields conditions: the faults, and the work under way, that operators are shown.
-`summary.py` calls it with the view, a snapshot of the service. `view.drills` has the recent runs,
-with the oldest first.
+`summary.py` calls it with the view, a snapshot of the service. `view.drill_runs` has the recent
+runs, with the oldest first.
 """
 
 from collections.abc import Iterator
@@ -38,6 +38,7 @@ def of_drills(view: View) -> Iterator[Condition]:
     # These are the failed runs that no operator has dismissed, and no later run has made up for.
     for run in open_failures(view.drill_runs):
         has_lost_writes = bool(run.lost)
+        # A run that was reported above only gets a second condition if it has lost writes.
         if has_lost_writes or run not in not_undone:
             yield _failed_condition(run)
     yield from _of_overdue_schedule(view)
@@ -62,6 +63,7 @@ def _not_undone_condition(run: DrillRun) -> Condition:
 
 def _failed_condition(run: DrillRun) -> Condition:
     """Return the condition of a failed run, with its most important failure."""
+    # `run.lost` has the ranges of acknowledged writes that the probe did not find again.
     code = ConditionCode.DRILL_LOST_WRITES if run.lost else ConditionCode.DRILL_FAILED
     # The data is checked last. If writes are lost or unreadable, that failure matters most.
     failure = run.failures[-1] if run.lacks_writes else run.failures[0]

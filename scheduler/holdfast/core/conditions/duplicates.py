@@ -23,8 +23,8 @@ def of_duplicates(view: View) -> Iterator[Condition]:
         if is_being_destroyed:
             continue
         if duplicate.may_be_the_original(view.pods):
-            # The recorded host has the wrong data. The instance's own condition reports that, and
-            # names the duplicate.
+            # The volume on the recorded host has turned out to have the wrong data, so that host
+            # may be the clone. The instance's own condition reports that, and names the duplicate.
             continue
         duplicates_by_host.setdefault(duplicate.host_label, []).append(duplicate)
     for host, duplicates in sorted(duplicates_by_host.items()):
@@ -59,6 +59,8 @@ def _instance_waits_for_agent(view: View, duplicate: Duplicate) -> bool:
     if pod is None or pod.reservation is None:
         return False
     agent_is_unreachable = pod.reservation.agent_id in view.unreachable_agents
+    # An instance with its volumes in Ceph can start on any agent, so it does not need the
+    # duplicate.
     return duplicate.may_replace_agent_of(pod) and agent_is_unreachable
 
 

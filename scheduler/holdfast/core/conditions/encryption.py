@@ -60,8 +60,9 @@ def _of_missing_keys(view: View, pod: Pod, spec: PodSpec | None) -> Iterator[Con
     """
     code = ConditionCode.VOLUME_KEY_MISSING
     for volume, encryption in volumes_to_unlock(volumes_of(view, pod), spec):
-        # The view gets a key one step after the volume's first launch, or after the request to copy
-        # the key of a cloned volume from its origin. Until then, the key is not missing.
+        # A key that was just made is not yet among the `known` keys of the view. It must not be
+        # reported as missing. That concerns a new volume at its first launch, and a clone, which
+        # gets a copy of the generated key of its `origin`, the volume that it was cloned from.
         is_first_launch = encryption.new and pod.has_live_tasks
         is_copied_from_origin = encryption.origin and not encryption.secret
         if (is_first_launch or is_copied_from_origin) and volume.id not in view.shortage.keys.known:
@@ -91,7 +92,8 @@ def _of_unavailable_new_keys(view: View, spec: PodSpec) -> Iterator[Condition]:
     why = why_no_key_for_new_volume(view.shortage.keys, spec.all_volumes)
     if not why:
         return
-    # The data of a replicated volume, which outlives its agent, is only copied in a conversion.
+    # A local volume is copied to a new volume in each move to another agent. A volume in Ceph
+    # outlives its agent, so it is only copied when an operator converts it to another storage.
     copied = "converted" if spec.data_outlives_agent else "moved"
     text = f"no instance of {spec.type} can be added, replaced or {copied}: it waits {why}"
     subject = Subject(SubjectType.POD, spec.type)
@@ -147,6 +149,7 @@ def _unencrypted_retired_volumes(view: View, spec: PodSpec) -> Iterator[RetiredV
     an operator destroys it.
     """
     for retired in retired_volumes(view):
+        # Skip a volume on which no task has run, that is being destroyed, or that is encrypted.
         if not retired.used or retired.destroy or retired.volume.encryption:
             continue
         if type_of(retired.pod) == spec.type and spec.encryptions.get(retired.volume.path):
@@ -157,6 +160,9 @@ def _of_key_copies(view: View) -> Iterator[Condition]:
     """Yield a condition if the copies of this service's generated keys are not up to date.
 
     A key that is derived from a secret needs no copy.
+
+    While updates of the copies are only under way, the condition is INFO. A failed update is a
+    warning: either a key has no copy, or the copy of a shredded key still exists.
     """
     code = ConditionCode.VOLUME_KEYS_NOT_COPIED
     since = _shortage_since(view)
@@ -168,6 +174,7 @@ def _of_key_copies(view: View) -> Iterator[Condition]:
     # `uncopied` is the reason why an update of the key's copy has failed.
     failed_ids = sorted(volume_id for volume_id, key in keys.items() if key.uncopied)
     if not failed_ids:
+        # `places` names where the copies are kept.
         if copying_ids := sorted(volume_id for volume_id, key in keys.items() if key.copying):
             places = " and ".join(view.shortage.keys.places)
             text = f"the keys of {_join(copying_ids)} are being brought up to date in {places}"

@@ -2,12 +2,16 @@
 
 An endpoint is a name under which clients find instances. An endpoint with a `role` sends its
 clients only to the leader, which is the instance that accepts the service's writes. The scheduler
-asks each instance every second whether it leads. If the scheduler cannot confirm that an instance
-was elected, it withholds the clients from that instance, because two leaders could lose writes.
+asks each instance every second whether it leads, with the `role` check of svc.yml. If the scheduler
+cannot confirm that an instance was elected, it withholds the clients from that instance, because
+two leaders could lose writes.
 
 `of_endpoints` yields conditions, which are the faults that operators are shown. `summary.py` calls
 it with the view, a snapshot of the service, and with the vitals, the state of the scheduler
 process.
+
+Two further faults are reported: a name that two things claim, and a failing `on-change`, which is
+the shell command of svc.yml that publishes the addresses of an endpoint.
 """
 
 from collections.abc import Collection, Iterator
@@ -94,6 +98,11 @@ def _of_leader(
 
     `role.leader` gets the clients now, and `role.elected` had them last. The instances in
     `role.withheld` say that they lead, but get no clients.
+
+    1. A new leader only waits for the last leader to confirm that it follows: INFO.
+    2. An instance is withheld for any other reason: the leader is disputed.
+    3. No instance says that it leads, although the service has been deployed: the leader is
+       missing.
     """
     subject = _subject(spec)
     if awaited_event := _awaited_from_last_leader(view, role, down_on_purpose):
@@ -128,13 +137,15 @@ def _awaited_from_last_leader(
     last_leader = view.pods.get(role.elected or "")
     if last_leader is None or role.leader or len(role.withheld) != 1:
         return None
-    # A restore from a backup may begin with any instance, even with a leader from earlier times.
+    # Case 1: the last leader is down for a restore from a backup. The restore may begin with
+    # another instance, which then leads.
     takes_part_in_restore = (
         last_leader.restore_source is not None or last_leader.address_before_restore is not None
     )
     if last_leader.name in down_on_purpose and takes_part_in_restore:
         return "is restored and follows it"
-    # The last leader has said that it does not lead, but an answer during its start does not count.
+    # Case 2: the last leader has said that it does not lead, but was not ready at that time. Such
+    # an answer does not count. It is ready by now, so its next answer will count.
     if last_leader.name in role.starting and _is_ready(last_leader):
         return "says that it follows. It has just become ready"
     return None
@@ -155,7 +166,8 @@ def _no_leader_condition(
         text += f"; {role.elected} was the last"
     names = [f"{pod_type}-{index}" for index in range(view.service.pod(pod_type).count)]
     candidates = [name for name in names if name not in down_on_purpose]
-    # An update that adds a `role` may also add the program that answers the check.
+    # No leader is expected while all instances are down on purpose. Nor is one expected during an
+    # update that adds the `role`, because the program that answers the check may come with it.
     is_role_being_added = role.elected is None and view.deployed_config_id != view.target_id
     if is_role_being_added or not candidates:
         return make_condition(code, subject, role.since, text, "", INFO)
@@ -192,6 +204,7 @@ def _of_silent_instances(view: View, spec: EndpointSpec, role: RoleStatus) -> It
     code = ConditionCode.ROLE_UNANSWERED
     for name, silent_since in role.silent.items():
         pod = view.pods.get(name)
+        # An instance that is not deployed yet, or that counts as down, is not expected to answer.
         if pod is None or pod.deployed_config_id is None or name in view.maintenance.down:
             continue
         silent_seconds = view.taken_at - silent_since

@@ -38,7 +38,8 @@ def failover_advice(view: View, decision: RecoveryDecision) -> FailoverAdvice:
     text = f"{name}: {decision.reason}"
     severity = CRITICAL
     if decision.choice is RecoveryChoice.FAILOVER:
-        # After its semicolon, the reason gives the time of the failover. The suffix replaces that.
+        # The reason has the form "what has happened; when it fails over". Replace the second part
+        # with a sentence that has the present remaining time.
         text = text.partition("; ")[0] + pending_failover_suffix(view, name)
         severity = ERROR
     if why_volumes_unusable(view.replicas, view.pods.get(name)):

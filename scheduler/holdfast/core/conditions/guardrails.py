@@ -9,7 +9,12 @@ The scheduler refuses new definitions and placements that break a guardrail. But
 becomes stricter stops nothing that already runs. Such breaches only show up here.
 
 The functions `of_...` yield conditions, which are the faults that operators are shown. They read
-the view, a snapshot of the service. The compliance report uses `running_breaches`, too.
+the view, a snapshot of the service. `of_policy_file` reports a policy file that cannot be used.
+`holdfast compliance` uses `running_breaches`, too.
+
+Two kinds of volumes have their own tests. A retired volume is one that its instance has left, and
+that is kept until an operator destroys it. A replicated volume is an image in a Ceph pool (a
+"storage").
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -63,6 +68,7 @@ def of_guardrails(view: View) -> Iterator[Condition]:
     """Yield one condition for each guardrail that the service is known to break."""
     guardrails = view.guardrails
     since = max(view.core_started_at, view.policy_changed_at)
+    # This is a breach if the rules for the service's `data-class` are not known, or else None.
     unknown_class = guardrails.unknown
     if unknown_class is not None:
         text = f"nothing new is placed or copied, and all keeps running: {unknown_class.message}"
@@ -133,6 +139,7 @@ def of_policy_file(views: Collection[View], now: float) -> Iterator[Condition]:
     why_unusable = policy.file_problem
     if not why_unusable or now - policy.since < POLICY_FILE_GRACE_SECONDS:
         return
+    # The policy is `lost` if the scheduler had a policy before, and now can read none.
     effect = "no policy is in force" if policy.site.lost else "the previous policy stays in force"
     yield make_condition(
         ConditionCode.POLICY_UNUSABLE, SCHEDULER, policy.since, f"{effect}: {why_unusable}", ""
@@ -140,12 +147,19 @@ def of_policy_file(views: Collection[View], now: float) -> Iterator[Condition]:
 
 
 def running_breaches(view: View) -> list[Breach]:
-    """Return the breaches of the target definition, and of the existing instances and volumes."""
+    """Return the breaches of the target definition, and of the existing instances and volumes.
+
+    1. Check the target definition, the limits on resources, and the scheduler's own backups.
+    2. If the data class has rules, check where the volumes are, and whether they are encrypted.
+    3. Then check for each pod type how its instances are spread, and how old its backups are.
+    """
     guardrails = view.guardrails
     service = view.service
+    # `taken_disk` gives the real size of each volume, which may have grown beyond svc.yml.
     all_breaches = breaches(service, guardrails.policy, taken_disk(view))
     broken_by_definition = {breach.rule for breach in all_breaches}
-    # During an update, the old and new instances together can exceed a limit on resources.
+    # The definition may be within a limit on resources, while the instances that still run with an
+    # older definition exceed it. Report each rule only once.
     for breach in held_over_limits(guardrails, _specs_of_running_instances(view)):
         if breach.rule not in broken_by_definition:
             all_breaches.append(breach)
@@ -173,7 +187,7 @@ def _unknown_if_being_destroyed(view: View, breach: Breach) -> Breach:
 
     The volume may already be gone. If the destruction hangs, that has its own condition.
     """
-    volume_id = breach.what
+    volume_id = breach.what  # In a breach by a retired volume, `what` is the id of that volume.
     if volume_id not in view.destroy_intents:
         return breach
     text = f"volume {volume_id} is being destroyed, and Mesos has not confirmed that yet"
@@ -205,6 +219,7 @@ def _instances_outside_regions(view: View) -> Iterator[Breach]:
     """Yield a breach for each instance whose agent is in a forbidden region."""
     guardrails = view.guardrails
     for name, reservation in _reservations(view).items():
+        # `region` returns a breach if the data must not be in that region, and otherwise None.
         if breach := guardrails.region(reservation.region):
             yield replace(
                 breach,
@@ -221,10 +236,12 @@ def _retired_volumes_outside_regions(view: View) -> Iterator[Breach]:
     When an instance moves, its old volumes are kept as "retired". They count until Mesos has
     confirmed their destruction.
     """
+    # `command_to_free` suggests destroying a volume, unless it may be the last copy of its data.
     last_copies_by_id = last_copies(view)
     for retired in view.retired.values():
         host = retired.reservation.hostname
         breach = view.guardrails.region(retired.reservation.region)
+        # A reservation on which the instance has never started has no data.
         if breach is None or retired.reason.code is CauseCode.NEVER_STARTED:
             continue
         for volume in retired.reservation.volumes:
@@ -277,6 +294,7 @@ def _storages_with_too_few_copies(view: View) -> Iterator[Breach]:
         storage_state = view.replicas.storages.get(storage)
         if storage_state is not None and storage_state.pool is not None:
             continue
+        # The pool has not responded yet, so it is unknown whether it obeys the rules.
         text = f"storage {storage} has not reported how it keeps its copies"
         if guardrails.rules.min_copies:
             yield Breach(Rule.MIN_COPIES, text, unknown=True)
@@ -287,7 +305,8 @@ def _storages_with_too_few_copies(view: View) -> Iterator[Breach]:
 def _unencrypted_instances(view: View) -> Iterator[Breach]:
     """Yield a breach for each instance whose volumes are not proven to be encrypted.
 
-    svc.yml proves nothing here, because a volume stays as it was created.
+    svc.yml proves nothing here, because a volume stays as it was created. The proof comes from the
+    executor that has mounted the volume.
     """
     requirement = _encryption_requirement(view)
     for name in sorted(view.pods, key=type_and_index):
@@ -308,6 +327,7 @@ def _unencrypted_retired_volumes(view: View) -> Iterator[Breach]:
     requirement = _encryption_requirement(view)
     last_copies_by_id = last_copies(view)
     for retired in retired_volumes(view):
+        # A volume is `used` once a task has run on it.
         if not retired.used or retired.volume.encryption is not None:
             continue
         volume_id = retired.volume.id
@@ -332,6 +352,7 @@ def _too_narrow_spread(view: View, spec: PodSpec) -> Iterator[Breach]:
     spread is not reported here.
     """
     reservations = _reservations(view, spec.type)
+    # For example, (MIN_ZONES, "@zone", 2) requires instances in two zones.
     for rule, field, required_count in required_spreads(view.guardrails, spec):
         # For each agent or zone, the first instance there. Only the other instances need to move.
         first_instance_by_value: dict[tuple[str, ...], str] = {}
@@ -358,8 +379,8 @@ def _too_narrow_spread(view: View, spec: PodSpec) -> Iterator[Breach]:
 def _too_old_backups(view: View, spec: PodSpec) -> Iterator[Breach]:
     """Yield a breach if instances of the pod type have no backup within `max-backup-age`.
 
-    A backup that was just added to svc.yml has that same time for its first run. Until then, the
-    breach is `unknown`.
+    If the backup was added to svc.yml less than `max-backup-age` ago, and has not succeeded yet,
+    the breach is only `unknown`.
     """
     max_age_seconds = view.guardrails.rules.max_backup_age
     backup_by_plan = {

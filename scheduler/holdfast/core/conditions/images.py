@@ -40,7 +40,8 @@ def of_image_volumes(view: View) -> Iterator[Condition]:
             continue
         pods = recorded_instances(view, spec)
         launched_specs = _launched_specs(view, spec, pods)
-        # With these definitions, the server is expected to write to a `VOLUME` without a volume.
+        # Keep the definitions that lose data: the server is expected to write to a `VOLUME` path of
+        # its image, and no persistent volume is mounted there.
         losing_specs = {
             config_id: launched
             for config_id, launched in launched_specs.items()
@@ -80,6 +81,7 @@ def _of_uncovered_paths(
     Without `loses_data`, the server's data is redirected to a volume at another path, so the
     condition is only INFO.
     """
+    # `why_lost` names the `VOLUME` paths that lack a volume, and returns "" if there are none.
     text_by_config_id = {
         config_id: why_lost(launched) for config_id, launched in launched_specs.items()
     }
@@ -95,6 +97,7 @@ def _of_uncovered_paths(
     text = text_by_config_id[oldest_task.config_id]
     code = ConditionCode.DATA_OUTSIDE_VOLUME
     severity = code.severity if loses_data else INFO
+    # `rescue` returns the steps by which an operator saves the files of a running instance.
     data = f"{code.data} {rescue(min(names))}." if loses_data else ""
     subject = Subject(SubjectType.POD, spec.type)
     yield make_instance_condition(
@@ -117,7 +120,8 @@ def _of_empty_volumes(view: View, spec: PodSpec, pods: Sequence[Pod]) -> Iterato
         " keeps its data"
     )
     code = ConditionCode.VOLUME_UNUSED
-    # If only shell commands of svc.yml say where the data goes, empty volumes are less suspicious.
+    # If the shell commands of svc.yml choose the data's path, and not the image, a wrong path is
+    # less likely. Then empty volumes are only INFO.
     severity = code.severity if relies_on_image(spec) else INFO
     since = min(since_by_instance.values())
     yield make_instance_condition(
@@ -126,9 +130,11 @@ def _of_empty_volumes(view: View, spec: PodSpec, pods: Sequence[Pod]) -> Iterato
 
 
 def _first_file_overdue_since(view: View, pod: Pod, spec: PodSpec) -> float | None:
-    """Return when the first file was due, if all volumes outside `scratch` were empty afterwards.
+    """Return since when the instance's first file is overdue, or None if it is not.
 
-    Otherwise return None. Also return None if the executor is too old to report empty volumes.
+    The file is due FIRST_FILE_SECONDS after the start. It is overdue if a later measurement has
+    found all volumes empty. Volumes under `scratch` do not count. An old executor, without the
+    feature MOUNTS, does not report empty volumes, so its result is None.
     """
     started_at = running_since(pod)
     if started_at is None or MOUNTS not in release_of(pod.executor).features:

@@ -10,7 +10,10 @@ example, an instance on an unreachable agent is reported as AGENT_UNREACHABLE, a
 
 For each failed instance, the scheduler's recovery has made a decision: to wait, to replace the
 instance with empty volumes, to fail over (start it on another agent with its replicated volumes),
-or to ask an operator. The conditions quote that decision.
+or to ask an operator. The conditions quote that decision. Replicated volumes are images in Ceph.
+
+One further condition is about the entire service: a disaster, which is the loss of so many
+instances at once that automatic replacement stops.
 """
 
 from collections.abc import Mapping
@@ -95,7 +98,11 @@ def of_instances(view: View) -> list[Condition]:
 
 
 def _names_to_diagnose(view: View) -> set[str]:
-    """Return the instances that may have a condition. A large service has few such instances."""
+    """Return the instances that may have a condition. A large service has few such instances.
+
+    These are the instances that count as down, wait to start, are paused, have failed, fail in an
+    update, have a suspicious record, or are on a lost agent.
+    """
     names = {
         *view.maintenance.down,
         *view.starting_since,
@@ -117,13 +124,15 @@ def _record_shows_problem(pod: Pod) -> bool:
             return True
         if not task.running and task.state is not TaskState.FINISHED:
             return True
+    # The record has a `predecessor` while the instance is being replaced or restored.
     return pod.predecessor is not None or bool(pod.wrong_volumes)
 
 
 def _host_of_lost_agent(view: View, pod: Pod) -> str:
     """Return the host name of the instance's agent if Mesos has lost the agent, and otherwise "".
 
-    An agent that has only not yet registered with a new master does not count as lost.
+    After a change of the master, Mesos reports nothing about an agent until it has registered
+    again. Its instances are "silent" meanwhile, and the agent does not count as lost.
     """
     reservation = pod.reservation
     if reservation is None or reservation.agent_id not in view.unreachable_agents:
@@ -185,7 +194,12 @@ class _InstanceDiagnosis:
         """The command that shows what the instance waits for."""
 
     def find_condition(self) -> Condition | None:
-        """Return the condition for the first cause that applies, or None if no cause applies."""
+        """Return the condition for the first cause that applies, or None if no cause applies.
+
+        The sequence is: what only an operator can resolve; stops on purpose; the causes of an
+        outage, from the most specific to a plain "is down"; and last the problems of an instance
+        that does not count as down.
+        """
         return (
             self._check_wrong_data()
             or self._check_needs_operator()
@@ -209,7 +223,11 @@ class _InstanceDiagnosis:
         return wrong_data_condition(self._view, self._pod)
 
     def _check_needs_operator(self) -> Condition | None:
-        """Check whether the recovery asks an operator, or a restore no longer knows its backup."""
+        """Check whether the instance cannot continue without a decision of an operator.
+
+        Either the recovery asks what to do. Or a restore is unfinished, and its record lacks the id
+        of the backup (`snapshot`), so that it cannot be repeated.
+        """
         if self._decision is not None and self._decision.choice is RecoveryChoice.ASK:
             return self._condition(
                 ConditionCode.DECISION_NEEDED, str(self._decision), RECOVER_COMMAND
@@ -229,12 +247,16 @@ class _InstanceDiagnosis:
         """Check whether the instance is down for a pause, a maintenance, a move or a backup."""
         view = self._view
         name = self._name
+        # The operations that keep the instance down on purpose, each with its description.
         reasons = {
             operation.activity: operation.describe(name)
             for operation in activities(view, name, KEEPING_DOWN)
         }
+        # Once the backup has ended, it no longer explains why the instance is down.
         if not _has_running_backup(view, name):
             reasons.pop(Activity.BACKUP_STOP, None)
+        # `may_go_down` has the instances whose inverse offer was accepted, and also the silent
+        # instances, about which Mesos reports nothing. Only the first kind is in a maintenance.
         in_mesos_maintenance = (
             name in view.maintenance.may_go_down and name not in view.mesos_link.silent_instances
         )
@@ -255,6 +277,14 @@ class _InstanceDiagnosis:
 
         `reasons` has a description of each operation that keeps the instance down.
         `in_mesos_maintenance` means that the scheduler has accepted an inverse offer for its agent.
+
+        The first case that applies is returned:
+
+        1. An operator has paused the instance.
+        2. Mesos has drained its agent, or the agent is away in an accepted maintenance window.
+        3. The instance still serves, or may still run on an unreachable agent: it is not stopped.
+        4. It is stopped for a move, for a `maintenance start`, for a Mesos maintenance, or for
+           another operation, such as a backup.
         """
         view = self._view
         name = self._name
@@ -266,6 +296,7 @@ class _InstanceDiagnosis:
             pause_times = [task.launched_at for task in pod.tasks if task.paused] if pod else []
             since = min(since, *pause_times, view.taken_at)
             return _StopOnPurpose(reasons[Activity.PAUSE], f"holdfast pod resume {name}", since)
+        # SERVICED means that the agent is in a maintenance window which the scheduler has accepted.
         if decision and decision.cause in (FailureCause.DRAINED, FailureCause.SERVICED):
             text = f"{name}: {decision.reason}{pending_failover_suffix(view, name)}"
             return _StopOnPurpose(text, "holdfast maintenance show", since)
@@ -303,6 +334,7 @@ class _InstanceDiagnosis:
         if self._name not in self._view.update_failures or self._is_unreachable:
             return None
         text = self._view.update_failures[self._name]
+        # The cause is the instance's most relevant task failure. `failed` is the record of it.
         if self._pod and (cause := instance_cause(self._pod)):
             text += f": {cause.failed.text}"
         return self._condition(ConditionCode.UPDATE_FAILING, text, "holdfast plan show deploy")
@@ -317,7 +349,9 @@ class _InstanceDiagnosis:
             advice = failover_advice(self._view, decision)
             return self._condition(code, advice.text, advice.command, advice.severity)
         spec = self._view.service.pod(type_of(self._name))
+        # An operator is needed if svc.yml has no policy that would end the wait for the agent.
         severity = CRITICAL if needs_operator(decision, spec) else ERROR
+        # This is "" unless a full disk may explain why the agent was lost.
         full_disk_hint = full_disk_prefix(self._pod, decision.since)
         text = f"{self._name}: {full_disk_hint}{decision.reason}"
         return self._condition(code, text, RECOVER_COMMAND, severity)
@@ -335,6 +369,7 @@ class _InstanceDiagnosis:
         loop = crash_loop(view, self._pod)
         if loop is None:
             return None
+        # A task is vital if the instance does not serve without it.
         code = ConditionCode.INSTANCE_CRASHING if loop.is_vital else ConditionCode.TASK_FAILING
         since = min(self._down_since(), loop.since)
         damage = next(of_damaged_volumes(view, self._pod), None) if loop.is_vital else None
@@ -351,6 +386,7 @@ class _InstanceDiagnosis:
     def _check_stalled_start(self) -> Condition | None:
         """Check whether the instance has found no agent, or has not become ready, for too long."""
         view = self._view
+        # The time for which a move has kept the instance stopped does not count.
         trying_since = max(
             view.starting_since.get(self._name, view.taken_at), self._released_by_move_at()
         )
@@ -369,7 +405,11 @@ class _InstanceDiagnosis:
         return bool(refusals_by_agent)
 
     def _released_by_move_at(self) -> float:
-        """Return when a move to another agent let the stopped instance start again, or else 0."""
+        """Return when a move to another agent let the stopped instance start again, or else 0.
+
+        A move stops its instance for the last pass of the copy. The instance may start again when
+        the move enters its next phase, and `move.since` is when the present phase began.
+        """
         move = self._view.moves.get(self._name)
         if move and move.stopped_at and move.phase is not MovePhase.DONE:
             return move.since
@@ -386,6 +426,7 @@ class _InstanceDiagnosis:
         pod = self._pod
         if pod is None or name not in view.maintenance.down:
             return None
+        # It counts as down, but already serves: it is in the last part of its restart.
         if not self._is_not_serving:
             text = f"{name} serves again, and must stay ready for a while (min-ready-secs)"
             if waits_for_health_check(view, pod):
@@ -399,7 +440,11 @@ class _InstanceDiagnosis:
         return self._condition(ConditionCode.INSTANCE_RESTARTING, text, "")
 
     def _why_down_unplanned(self, pod: Pod) -> str | None:
-        """Return the text for an instance that has failed or is late; None in a normal restart."""
+        """Return the text for an instance that has failed or is late; None in a normal restart.
+
+        The cases are: a task has failed; a planned restart takes too long; or the agent was lost
+        during a planned restart.
+        """
         view = self._view
         name = self._name
         if self._decision is not None or _has_unresolved_failure(view, pod):
@@ -422,7 +467,7 @@ class _InstanceDiagnosis:
         """Return ": " and the failure of a task, or else what the instance waits for."""
         wait_reason = self._wait_reason_suffix()
         cause = instance_cause(pod)
-        if cause is None or cause.over:
+        if cause is None or cause.over:  # No task has failed, or the task has recovered since.
             return wait_reason
         if wait_reason and _is_task_in_state_running(pod, cause.task):
             return wait_reason  # For a task that runs again, this text includes the failure.
@@ -455,7 +500,7 @@ class _InstanceDiagnosis:
             if failure is None or spec.goal is not Goal.RUNNING:
                 continue
             command = self._logs_command(task)
-            if task.dead and task.stop_cause is None:
+            if task.dead and task.stop_cause is None:  # It has ended, and was not killed.
                 text = f"{name}: {task.name} does not run: {failure}{self._wait_reason_suffix()}"
                 return self._condition(
                     ConditionCode.TASK_FAILING, text, command, WARNING, task.since
@@ -509,8 +554,10 @@ class _InstanceDiagnosis:
         pod = self._pod
         if since is None:
             since = self._down_since()
+        # Two hints can follow: a backup that was cut short, and a secret that has changed.
         if pod is not None and pod.tasks and code in _TASK_FAILURE_CODES:
-            # An interrupted backup may have run its `before` shell command, but not its `after`.
+            # A backup's `before` shell command may lock tables, for example, and its `after` undoes
+            # that. If the backup died in between, the missed `after` may be why the tasks fail.
             for _backup_task, hint in backups_with_missed_after(
                 pod, view.spec_at_launch(pod, pod.tasks[0])
             ):
@@ -535,6 +582,7 @@ class _InstanceDiagnosis:
         ]
         if self._decision is not None:
             times.append(self._decision.since)
+        # If no task is left, the outage began when the last task ended, unless it was killed.
         if self._is_not_serving and pod is not None and not pod.has_live_tasks:
             last_ended = max(pod.tasks, key=lambda task: task.since, default=None)
             if last_ended is not None and last_ended.stop_cause is None:
@@ -566,16 +614,19 @@ def _is_task_in_state_running(pod: Pod, task_name: str) -> bool:
 def _is_unstable(view: View, name: str, task: Task, failure: LastFailure) -> bool:
     """Return whether the task has failed repeatedly, and has not yet run long enough since.
 
+    `failure` describes a series of `times` failures, from the time `first` to the time `at`.
     The task must run for twice its average time between two failures, and for at least
     UNSTABLE_SECONDS. For example, a task that failed every hour is stable again after two hours.
     """
     if failure.times < UNSTABLE_FAILURES or failure.kind is FailureKind.AGENT_LOST:
         return False
+    # The time before a change that may have fixed the cause does not count.
     series_began = max(failure.first, _last_possible_fix(view, name, task))
     series_seconds = failure.at - series_began
     if series_seconds < STALLED_SECONDS:
         return False  # Failures within such a short time count as a single failure.
     required_seconds = max(2 * series_seconds / (failure.times - 1), UNSTABLE_SECONDS)
+    # After FAILURE_SERIES_SECONDS without a failure, the series is over in any case.
     return view.taken_at - failure.at < min(required_seconds, FAILURE_SERIES_SECONDS)
 
 
@@ -584,10 +635,11 @@ def _last_possible_fix(view: View, name: str, task: Task) -> float:
 
     Such a change is a new definition of the task, a larger volume, or a move to another agent.
     """
+    # A revision is a numbered change of svc.yml. Take those that led to the task's definition.
     times = [revision.at or 0.0 for revision in view.revisions if revision.config == task.config_id]
     for volume in volumes_of(view, view.pods[name]):
         resize = size_request_for(view.sizes, name, volume.path)
-        if resize is not None and resize.size_mb <= volume.size_mb:
+        if resize is not None and resize.size_mb <= volume.size_mb:  # The growth is done.
             times.append(resize.at)
     move = view.moves.get(name)
     if move is not None and move.phase is MovePhase.DONE:

@@ -83,8 +83,10 @@ def _find_too_old_component(
 ) -> dict[str, Version]:
     """Return the first component that is too old for the key, as {its name: its version}.
 
-    Return an empty mapping if no component is too old. An agent whose version is not known is
-    assumed to be no newer than the master.
+    A component is the master or an agent. Return an empty mapping if none is too old.
+
+    The master is checked if it needs the feature itself. It is also checked if the version of an
+    agent is not known: an agent is assumed to be no newer than its master.
     """
     feature = key.feature
     master_needs_feature = Component.MASTER in feature.needed_by

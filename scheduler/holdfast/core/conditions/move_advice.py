@@ -7,6 +7,9 @@ solves all of these, because it copies the data to new volumes that are created 
 `holdfast explain` shows the sentences of `move_advice`. They are advice, and raise no alarm. All
 functions read the view, a snapshot of the service. A local volume is a persistent volume on one
 agent. A replicated volume is an image in a Ceph pool, which is called a "storage".
+
+`command_to_encrypt` returns the move that gives an instance encrypted volumes. Other modules of
+this package suggest that command.
 """
 
 from collections.abc import Iterator
@@ -37,6 +40,7 @@ def move_advice(view: View, name: str) -> list[str]:
     spec = _spec_of_type(view, pod.type)
     if is_moving or spec is None or pod.index >= spec.count:
         return []
+    # A conversion copies the data between local and replicated volumes, or between two storages.
     if needs_conversion(spec, pod, view.replicas):
         return [_advice_to_convert(view, pod, spec)]
 

@@ -89,6 +89,7 @@ def _under_way_condition(view: View, move: Move) -> Condition:
 def _of_failed_move(view: View, move: Move) -> Iterator[Condition]:
     """Yield the condition of a failed move, as long as the instance is still on its source."""
     pod = view.pods.get(move.pod)
+    # `move.source` is the id of the reservation that the instance was to leave.
     if pod is None or pod.reservation is None or pod.reservation.resource_id != move.source:
         return  # The instance has been replaced or restored since.
     text = f"the {move_title(move)} has failed: {move.message}"
@@ -107,6 +108,7 @@ def _retry_command(view: View, move: Move) -> str:
     else:
         command = f"holdfast pod move {move.pod}"
         is_target_forbidden_by_policy = move.pod in view.forbidden_moves
+        # `to` is the target that the operator has named, or "" if the scheduler chooses.
         if move.to and not is_target_forbidden_by_policy:
             command += f" --to {move.to}"
         if move.storage:
@@ -136,13 +138,17 @@ def _not_started_condition(view: View, move: Move) -> Condition:
 
 
 def _blocked_condition(view: View, move: Move, is_down: bool) -> Condition | None:
-    """Return a condition if the move has waited or has copied nothing for too long; else None."""
+    """Return a condition if the move has waited or has copied nothing for too long; else None.
+
+    A wait is `blocked` if it may last until a person acts, as when no agent fits. Any other wait
+    ends by itself.
+    """
     wait = view.move_waits.get(move.pod)
     stalled_seconds = copy_progress(view, move).stalled_seconds
     if wait is not None and _has_waited_too_long(view, move, wait, is_down):
-        has_target = move.wants_target
+        has_target = move.wants_target  # It has reserved an agent, and still intends to use it.
         if not wait.blocked and not has_target:
-            return None  # The move waits for its turn. A delay shows in the move before it.
+            return None  # It is queued behind another move, which is reported if it is blocked.
         seconds = view.taken_at - wait.since
         text = f"the {move_title(move)} has waited for {duration(seconds)}: {_describe_wait(wait)}"
     elif stalled_seconds is not None and stalled_seconds >= BLOCKED_SECONDS:
@@ -159,12 +165,13 @@ def _blocked_condition(view: View, move: Move, is_down: bool) -> Condition | Non
 
 
 def _has_waited_too_long(view: View, move: Move, wait: MoveWait, is_down: bool) -> bool:
-    """Return whether the wait should be reported. A `blocked` wait may last until a person acts."""
+    """Return whether the wait has lasted long enough to be reported."""
     waited_seconds = view.taken_at - wait.since
     if not wait.blocked:
         return waited_seconds >= SELF_ENDING_WAIT_SECONDS
-    # If the records do not show for certain whether the move has switched, the move keeps the
-    # instance down. That is reported immediately.
+    # A move is "doubted" if the records may come from an older copy, so that the instance may have
+    # switched to the target although they do not say so. If the instance is down meanwhile, the
+    # wait is reported immediately.
     keeps_instance_down = is_down and move.pod in view.doubted_moves
     return keeps_instance_down or waited_seconds >= BLOCKED_SECONDS
 
@@ -191,9 +198,8 @@ def _move_condition(
 def _of_idle_evacuation(view: View, host: str) -> Iterator[Condition]:
     """Yield a condition if instances stay on a host in evacuation after a cancelled move."""
     idle_since_by_name: dict[str, float] = {}
-    for name in evacuation_progress(
-        view, host
-    ).stuck_instances:  # the instances on the host that are not moving
+    # The stuck instances are those on the host that are not moving.
+    for name in evacuation_progress(view, host).stuck_instances:
         move = view.moves.get(name)
         if move is None:
             idle_since_by_name[name] = view.evacuations[host].at

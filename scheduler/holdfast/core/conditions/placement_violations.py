@@ -70,6 +70,9 @@ def _find_violation(
     """Return how the instances break the constraint, or None if the constraint holds.
 
     `reservations` is by instance name. `all_placed` says that every instance has a reservation.
+
+    First look for agents that the constraint forbids by themselves, as LIKE does. If there are
+    none, look for too many or too few instances with the same value.
     """
     names_by_values: dict[tuple[str, ...], list[str]] = {}
     for name, reservation in reservations.items():
@@ -91,6 +94,7 @@ def _find_forbidden_agents(
         if values and constraint.operator in _LIMITING_OPERATORS:
             continue  # These operators only forbid an agent that has no value at all.
         # All instances of a group have the same values, so one instance stands for the group.
+        # `first_refusal` is the test by which the scheduler accepts or refuses an agent.
         refusal = first_refusal([constraint], reservations[names[0]], no_other_instances)
         if refusal is not None:
             forbidden_names += names
@@ -131,11 +135,12 @@ def _max_instances_per_value(
 ) -> int:
     """Return how many instances may share one value under UNIQUE, MAX_PER or GROUP_BY."""
     if constraint.operator is not Operator.GROUP_BY:
-        return constraint.limit
+        return constraint.limit  # 1 for UNIQUE, and the parameter for MAX_PER
     if not all_placed:
         return max(count_by_value.values())  # An even spread is only expected once all are placed.
     # GROUP_BY allows a difference of one instance. Its parameter, if given, is the number of values
-    # that exist. If fewer values are in use, one value has no instances.
+    # that exist. If fewer values are in use, one value has no instances. For example, with
+    # `@zone:GROUP_BY:3` and instances in only two zones, each zone may have 0 + 1 instances.
     has_unused_value = bool(constraint.parameter) and len(count_by_value) < int(
         constraint.parameter
     )

@@ -8,6 +8,10 @@ override a plan: they can pause it, or force a step to count as complete.
 The functions `of_...` yield conditions: the faults, and the work under way, that operators are
 shown. `summary.py` calls them with the view, a snapshot of the service. A plan is not reported as
 failing or stuck if the condition of an instance already explains why the plan does not advance.
+
+Two related faults are reported, too. A scheduler that starts with an outdated svc.yml can revert an
+update. And after a "rebuild", which recreates lost scheduler state from Mesos, some automatic work
+waits for an operator.
 """
 
 import shlex
@@ -82,6 +86,7 @@ def of_definition(view: View) -> Iterator[Condition]:
 
 
 def _of_refused_definition(view: View) -> Iterator[Condition]:
+    """Yield a condition if a changed svc.yml was refused, or if a plan has errors."""
     errors = list(view.definition_errors)
     if not errors:
         for plan in view.plans:
@@ -104,6 +109,8 @@ def _of_reverted_update(view: View) -> Iterator[Condition]:
     reverted = view.undone_values
     if reverted is None:
         return
+    # The last revision is the change of the definition that this start has made. `revision.by`
+    # names that scheduler.
     revision = view.revisions[-1]
     since = min(revision.at or view.taken_at, view.taken_at)
     if view.taken_at - since >= REVERTED_UPDATE_SECONDS:
@@ -146,7 +153,7 @@ def _of_held_recovery(view: View) -> Iterator[Condition]:
         yield make_condition(
             ConditionCode.RECOVERY_PAUSED, subject, view.core_started_at, text, command
         )
-    elif overrides.rebuilt:
+    elif overrides.rebuilt:  # A rebuild sets this flag, and `plan resume` clears it.
         held_work = ", ".join(_work_held_after_rebuild(view))
         if held_work:
             text = (
@@ -177,7 +184,8 @@ def _of_skipped_steps(view: View, already_reported: Collection[str]) -> Iterator
     The step counts as complete, so no plan will ever do that work.
     """
     overrides = view.plan_overrides.get(DEPLOY)
-    # Forced steps only apply to the definition for which the operator has forced them.
+    # `forced` has the steps as (phase, step), and `about` is the id of the definition for which the
+    # operator has forced them. They do not apply to any other definition.
     if overrides is None or not overrides.forced or overrides.about != view.target_id:
         return
     reported = set(already_reported)
@@ -218,6 +226,7 @@ def _why_step_is_not_done(view: View, step: Step) -> str | None:
         if target_spec.task(task_name).goal is not Goal.RUNNING:
             continue  # An operator may skip a one-off task for good.
         task = pod.task(task_name) if pod is not None else None
+        # `goal_reached_under` is the id of a definition, or None if the task has never been ready.
         if pod is None or task is None or not (task.running or task.goal_reached_under):
             return f"{task_name} has not started"
         if task_changed(view.spec_at_launch(pod, task), target_spec, task_name):
@@ -232,11 +241,20 @@ def _of_plan(
 
     `with_error` names the instances that have an error of their own. Their steps are ignored.
     `with_any_condition` names the instances that have any condition. Their steps are not stuck.
+
+    The first case that applies decides:
+
+    1. The plan waits for an operator to resume it: PLAN_WAITING.
+    2. It retries steps that have failed: PLAN_DELAYED.
+    3. Its tasks run under a `timeout` of svc.yml, which `triggers.py` watches: no condition.
+    4. No task has changed its state for STUCK_SECONDS: PLAN_STUCK.
+    5. It is `deploy` or `decommission`, and simply under way: INFO.
     """
     subject = Subject(SubjectType.PLAN, plan.name)
     show_command = f"holdfast plan show {plan.name}"
     status = plan.status
     steps = plan.steps()
+    # The candidates are the steps that the plan may work on now.
     active_steps = [step for step in plan.candidates() if step.pod not in with_error]
     last_change = _last_change(view, plan, steps)
 
@@ -246,6 +264,8 @@ def _of_plan(
             ConditionCode.PLAN_WAITING, subject, last_change, text, _resume_command(plan)
         )
         return
+    # A `stopped` plan is an update that has halted because an instance fails under the new
+    # definition. That instance has its own condition.
     if status is PlanStatus.DELAYED and active_steps and not plan.stopped:
         text = f"retries after failures: {plan.name}{_first_step_message(active_steps)}"
         yield make_condition(ConditionCode.PLAN_DELAYED, subject, last_change, text, show_command)
@@ -275,9 +295,10 @@ def _of_plan(
 def _waiting_text(view: View, plan: Plan) -> str:
     text = f"waits for an operator to resume {plan.name}"
     if plan.name != DEPLOY or view.deployed_config_id is not None:
-        return text
+        return text  # This is not the first deployment on record.
     for definition in view.configs.values():
-        # After a rebuild, a placeholder stands for the lost definition of running instances.
+        # A rebuild cannot recover the svc.yml that running instances were launched with, and stores
+        # a placeholder for it. The operator should know that before resuming the deployment.
         if any(is_lost_definition(spec) for spec in definition.pods):
             return f"{text}: {UNCONFIRMED_DEFINITION_MESSAGE}"
     return text
@@ -285,6 +306,7 @@ def _waiting_text(view: View, plan: Plan) -> str:
 
 def _runs_under_own_timeout(view: View, plan: Plan, active_steps: Collection[Step]) -> bool:
     """Return whether the tasks of the plan run, and svc.yml limits their time with `timeout`."""
+    # Only a plan that starts automatically, through its `triggers`, can have a timeout.
     spec = view.service.triggered.get(plan.name)
     has_timeout = spec is not None and spec.triggers is not None and spec.triggers.timeout > 0
     return has_timeout and all(step.status is PlanStatus.STARTED for step in active_steps)
@@ -365,6 +387,8 @@ def describe_uninstall_remains(view: View) -> str:
     """Return a phrase that says what remains of the service after its uninstall has ended."""
     uninstall = view.uninstalling
     assert uninstall is not None
+    # `left` has the resources that no record explained, and `forgotten` has the reservations that
+    # an operator has let the uninstall skip.
     if uninstall.left or uninstall.forgotten:
         remains = "the deploy plan names what is left on its agents"
     else:

@@ -69,9 +69,10 @@ system."""
 def of_replicated_volumes(view: View) -> Iterator[Condition]:
     """Yield the conditions of each recorded volume, and of the instances that lack a volume."""
     for _volume_id, volume in sorted(view.replicas.volumes.items()):
-        if not volume.is_ignored:  # An operator has had the scheduler forget an ignored volume.
+        # An ignored volume belongs to another installation, and this service does not want it.
+        if not volume.is_ignored:
             yield from _of_volume(view, volume)
-    if storage_states(view):
+    if storage_states(view):  # The service uses at least one storage.
         for pod in view.pods.values():
             yield from _of_lost_records(view, pod)
             yield from of_damaged_volumes(view, pod)
@@ -79,6 +80,11 @@ def of_replicated_volumes(view: View) -> Iterator[Condition]:
 
 
 def _of_volume(view: View, volume: ReplicatedVolume) -> Iterator[Condition]:
+    """Yield the conditions of one volume.
+
+    A missing image or claim hides all other faults. A retired volume can only have one further
+    fault, a change that fails. The remaining tests are for a volume in use.
+    """
     if why := why_image_missing(view.replicas, volume):
         yield _missing_image_or_claim_condition(view, volume, why)
         return
@@ -95,7 +101,7 @@ def _of_volume(view: View, volume: ReplicatedVolume) -> Iterator[Condition]:
 
 
 def _is_retired(volume: ReplicatedVolume) -> bool:
-    return volume.left is not None
+    return volume.left is not None  # `left` is the record of its retirement.
 
 
 def _storage_usable_since(view: View, storage: str) -> float:
@@ -118,6 +124,7 @@ def _missing_image_or_claim_condition(view: View, volume: ReplicatedVolume, why:
     subject = replicated_volume_subject(volume)
     since = view.replicas.storages[volume.storage].unusable_since.get(volume.id)
     if not since:
+        # `volume.at` is when the volume was requested.
         since = max(volume.at, _storage_usable_since(view, volume.storage))
     if _is_retired(volume):
         text = f"{why}. It was retired. To forget it, type `holdfast volumes forget {volume.id}`"
@@ -134,7 +141,7 @@ def _missing_image_or_claim_condition(view: View, volume: ReplicatedVolume, why:
 def _advice_for_missing_image(view: View, volume: ReplicatedVolume) -> str:
     image = view.replicas.image_of(volume)
     if image is not None and image.displaced:
-        # The description of the displacement, which precedes this advice, already has the fix.
+        # The caller's text already says how to bring a renamed or trashed image back.
         advice = "Only if its own image is lost, use `holdfast restore`"
     else:
         pool = view.replicas.storages[volume.storage].pool
@@ -151,7 +158,11 @@ def _advice_for_missing_image(view: View, volume: ReplicatedVolume) -> str:
 
 
 def _of_lost_records(view: View, pod: Pod) -> Iterator[Condition]:
-    """Yield conditions for the volumes whose records were lost, and that no storage has either."""
+    """Yield conditions for the volumes whose records were lost, and that no storage has either.
+
+    Either the instance's record names a volume that has no record of its own. Or the instance's
+    record was rebuilt from Mesos, names no volume, and no claim names the instance.
+    """
     code = ConditionCode.VOLUME_MISSING
     name = pod.name
     for volume_id in unknown_volumes(view, pod):
@@ -181,12 +192,13 @@ def _of_failing_change(view: View, volume: ReplicatedVolume) -> Iterator[Conditi
         return  # The storage is unavailable. Its own condition explains this failure.
     code = ConditionCode.VOLUME_CHANGE_FAILS
     subject = replicated_volume_subject(volume)
+    # The change is a phrase such as "be created" or "grow to 200 MB".
     change = pending_change(view, volume) or "be changed"
     how_to_return = previous_volume_advice(view.replicas, volume)
     text = f"{subject} cannot {change}: {failure.text}{how_to_return}"
 
     # A new failure is only INFO, unless the storage refuses to delete the volume or a snapshot.
-    is_deletion = volume.destroy or bool(volume.drop)
+    is_deletion = volume.destroy or bool(volume.drop)  # `drop` names the snapshots to remove.
     is_refused_deletion = failure.fault is Fault.REFUSED and is_deletion
     may_be_transient = (
         view.taken_at - failure.since < TRANSIENT_FAILURE_SECONDS and not is_refused_deletion
@@ -214,6 +226,7 @@ def _of_hanging_writes(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterat
         return  # The pool takes no writes. Its own condition explains this one.
     subject = replicated_volume_subject(volume)
     host = pod.reservation.hostname if pod.reservation else "its agent"
+    # A failover starts the instance on another agent, and cuts the old executor off.
     failover = f"holdfast pod failover {pod.name} --force"
     text = f"writes to {subject} hang on {host}"
     if pool is None or view.replicas.why_unavailable(volume.storage):
@@ -245,8 +258,11 @@ def _of_unsafe_image(view: View, volume: ReplicatedVolume) -> Iterator[Condition
 def _of_claim_mismatch(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
     """Yield a condition if the claim does not name the executor that runs with the volume.
 
-    A claim with a higher epoch is reported immediately. Any other claim may come from a response
-    that the storage gave before the mount. So it is only reported if a much later response has it.
+    For example, the executor has mounted the volume with epoch 5:
+
+    - A claim with epoch 6 proves that a later launch has cut it off. That is reported immediately.
+    - A claim with epoch 4 may be from a response that the storage gave before the mount. So
+      such a claim is only reported if a response from well after the start still has it.
     """
     claim = claim_of(view, volume)
     started_at = running_since(pod)
@@ -255,7 +271,7 @@ def _of_claim_mismatch(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterat
     mounted_epoch = mounted_epochs(pod).get(volume.id)
     if mounted_epoch is None:
         return
-    # A launch that restores a backup has a prefix before its executor id.
+    # `claim.launch` is the id of an executor, with the prefix RESTORES if it restores a backup.
     claiming_executor = claim.launch.removeprefix(RESTORES)
     if claim.epoch == mounted_epoch and claiming_executor == pod.executor_id:
         return
@@ -313,9 +329,11 @@ def _of_unfinished_growth(view: View, pod: Pod, volume: ReplicatedVolume) -> Ite
 def _of_late_snapshot(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
     """Yield a condition if svc.yml schedules snapshots of the volume, and the next one is late."""
     spec = spec_of_volume(view.service, volume)
+    # A volume is `used` once a task may have written to it. Before that, no snapshot is due.
     if spec is None or spec.snapshots is None or not volume.used:
         return
     last_requested_at = volume.scheduled
+    # `take` names the snapshots that were requested, and do not exist yet.
     is_still_to_be_taken = any(name.startswith(SCHEDULED_PREFIX) for name in volume.take)
     if is_still_to_be_taken:
         due_at = last_requested_at
@@ -349,8 +367,10 @@ def _why_snapshot_waits(view: View, pod: Pod, volume: ReplicatedVolume) -> str |
 def _of_missing_near_copy(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
     """Yield a condition if the copy that svc.yml requires on the host or in the zone is missing.
 
-    An instance that has no agent yet is not reported here. It is reported as stalled, and
-    `holdfast explain` shows why each agent was refused.
+    An instance that has no agent yet is reported as stalled by `instances.py`, and not here.
+
+    With `near-replica: require`, Ceph must keep a complete copy of the pool on the instance's host
+    or in its zone, so that reads do not go to other zones.
     """
     spec = spec_of_volume(view.service, volume)
     if spec is None or spec.near_replica is not NearReplica.REQUIRE:
@@ -376,6 +396,7 @@ def _of_foreign_volumes(view: View) -> Iterator[Condition]:
     may have the data which the instance should have, so an operator must decide. The other
     installation may also have taken over the instance's own volume.
     """
+    # These images are claimed under this service's name, but this scheduler has no record of them.
     for volume_id, (storage, image) in sorted(view.replicas.unrecorded_images().items()):
         assert image.claim is not None
         owner = image.claim.owner
@@ -384,6 +405,7 @@ def _of_foreign_volumes(view: View) -> Iterator[Condition]:
             continue
         pod = view.pods.get(name)
         foreign_ids = blocking_foreign_ids(view.replicas, name, owner.path)
+        # A foreign volume that the instance's own record names was taken away from this instance.
         taken_over_ids = [
             id_ for id_ in foreign_ids if pod is not None and id_ in pod.replicated_volume_ids
         ]

@@ -1,10 +1,13 @@
 """Warns of reservations that another framework in the same Mesos role may destroy.
 
 A service can share its role with other frameworks. A scheduler of dcos-commons before 0.57.3 in
-that role destroys an unused volume if the volume's resource id is labelled with the old label key.
-So Holdfast uses a new key in a shared role. An existing reservation gets the new key when its
-instance restarts. Until then, `of_labels` yields a condition, which is a warning that operators
-are shown. `summary.py` calls it with the view, a snapshot of the service.
+that role takes a reservation for its own if it has the label that dcos-commons uses for resource
+ids. It finds no record of that id, and destroys the volume while no task uses it.
+
+Holdfast has used the same label key, the "old key". In a shared role it uses a "new key", which
+dcos-commons does not know. An existing reservation is relabelled with the new key when its instance
+restarts. Until then, `of_labels` yields a condition, which is a warning that operators are shown.
+`summary.py` calls it with the view, a snapshot of the service.
 """
 
 from collections.abc import Iterator
@@ -41,8 +44,11 @@ def of_labels(view: View) -> Iterator[Condition]:
 
 
 def _may_have_old_key(reservation: Reservation) -> bool:
+    """Return whether the reservation or one of its volumes may have the old label key."""
     if reservation.relabelling:
-        return True  # No launch has proven yet that the agent has applied the new labels.
+        # The change of the labels was sent, but only the next launch proves that the agent has it.
+        return True
+    # `new_key` is a flag that says which of the two keys the label has.
     return not reservation.new_key or any(not volume.new_key for volume in reservation.volumes)
 
 

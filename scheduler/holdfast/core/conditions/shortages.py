@@ -23,6 +23,7 @@ def of_shortages(view: View) -> Iterator[Condition]:
     for spec in view.service.pods:
         if not spec.count:
             continue
+        # This says what a launch of all its tasks would lack, if anything.
         if why := view.shortage.why_tasks_wait(spec, (task.name for task in spec.tasks)):
             yield _shortage_condition(view, spec, why)
     yield from _of_scheduler_without_runtimes(view)
@@ -30,6 +31,7 @@ def of_shortages(view: View) -> Iterator[Condition]:
 
 def _shortage_condition(view: View, spec: PodSpec, why: str) -> Condition:
     """Return the condition of a pod type that cannot be launched as svc.yml defines it."""
+    # `shortage.runtimes` names the runtimes that the scheduler does serve.
     lacks_runtime = not view.shortage.runtimes.issuperset(spec.runtimes)
     code = ConditionCode.RUNTIME_MISSING if lacks_runtime else ConditionCode.SECRET_MISSING
     subject = Subject(SubjectType.POD, spec.type)
@@ -75,6 +77,7 @@ def _of_scheduler_without_runtimes(view: View) -> Iterator[Condition]:
     for spec in view.service.pods:
         if spec.type not in affected_types:
             continue
+        # With no task names, this asks only for what the pod as a whole needs.
         if view.shortage.why_tasks_wait(spec, ()):
             continue  # The pod type certainly cannot start, which is reported separately.
         text = (

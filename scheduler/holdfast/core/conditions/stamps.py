@@ -30,6 +30,8 @@ def wrong_data_condition(view: View, pod: Pod) -> Condition | None:
     volumes = pod.wrong_volumes
     if not volumes or pod.reservation is None:
         return None
+    # `stamp.wrong` is the stored mismatch: how the stamp that was found differs from the expected
+    # one.
     mismatches = [volume.stamp.wrong for volume in volumes if volume.stamp.wrong is not None]
     serves_wrong_data = any(_is_served_to_clients(pod, mismatch) for mismatch in mismatches)
     state = "runs on the wrong data" if serves_wrong_data else "does not start"
@@ -52,7 +54,8 @@ def _is_served_to_clients(pod: Pod, mismatch: StampMismatch) -> bool:
     """Return whether a server of the instance runs on the wrong data."""
     if mismatch.while_running and pod.has_live_tasks:
         return True  # The stamp went back under a running task, as after a snapshot of a VM.
-    # A task that joins a running server, such as a backup, can be the first to find older data.
+    # The stamp is also checked when a further task, such as a backup, joins a running server. If
+    # that check finds older data, the server is already running on it.
     has_running_server = any(task.running and not task.paused for task in pod.tasks)
     return mismatch.verdict == OLDER and has_running_server
 
@@ -64,11 +67,15 @@ def describe_mismatch(volume: Volume) -> str:
     """
     mismatch = volume.stamp.wrong
     assert mismatch is not None
+    # `newest_reported` and `mismatch.found` are two states of the stamp, each with its time: the
+    # newest that an executor has ever reported, and the one that is in the directory now.
     newest_reported = volume.stamp.reported
     if mismatch.verdict == OLDER and mismatch.found is not None and newest_reported is not None:
         lost_seconds = newest_reported.time - mismatch.found.time
         amount = f"about {duration(lost_seconds)} " if lost_seconds > 0 else ""
         return f"is {amount}older than it was, as after a return to a snapshot or on a cloned disk"
+    # A move has copied the data to another agent and has marked this directory, but the scheduler's
+    # records are from before that move.
     if mismatch.verdict == MOVED_AWAY:
         return "was left by a move that the records lack, so the newer data is on another volume"
     if mismatch.verdict == OTHER_VOLUME:

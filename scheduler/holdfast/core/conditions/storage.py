@@ -44,7 +44,8 @@ def of_storages(view: View) -> Iterator[Condition]:
     for name, storage in storage_states(view).items():
         subject = Subject(SubjectType.STORAGE, name)
         pool = fresh_pool(view, name)  # None if the storage has not responded recently
-        # `began` has the start time of each fault that the pool had in its last response.
+        # `bad_states_since` has the start time of each fault in the pool's last response. Without a
+        # recent response those faults are no longer shown, although they may still exist.
         had_pool_fault = bool(storage.bad_states_since)
         failure = storage.failure
         if failure is not None:
@@ -67,8 +68,9 @@ def _failing_requests_condition(
 ) -> Condition:
     """Return the condition of a storage to which the scheduler's requests fail.
 
-    `hides_pool_fault` means that an earlier fault of the pool can no longer be shown. Then this
-    condition is never just INFO, because the service would appear to have recovered.
+    `hides_pool_fault` means that the pool had a fault in its last response, which is too old to be
+    shown. Then this condition is never just INFO. Otherwise a degraded pool that stops responding
+    would appear to have recovered.
     """
     is_transient = (
         view.taken_at - failure.since < TRANSIENT_FAILURE_SECONDS and not hides_pool_fault
@@ -162,7 +164,7 @@ def _of_degraded_pool(
         severity = ERROR
         data = "At least one copy of some data is damaged, and a read may get that one."
     elif pool.fewest_copies is not None and pool.fewest_copies <= pool.copies_for_writes:
-        severity = ERROR  # No spare copy is left.
+        severity = ERROR  # The worst group has no more copies than Ceph needs to accept a write.
     else:
         severity = WARNING
     problem = f"{'. It '.join(faults)}. {_CEPH_HINT}"
@@ -228,6 +230,6 @@ def replicated_volume_subject(volume: ReplicatedVolume) -> Subject:
     A volume in use is named by its path and its instance. A volume that its instance has left
     belongs to no instance, so it is named by its id and its storage.
     """
-    if volume.left is None:
+    if volume.left is None:  # `left` is the record of how its instance has left it.
         return Subject(SubjectType.VOLUME, volume.path, volume.pod)
     return Subject(SubjectType.VOLUME, volume.id, f"storage {volume.storage}")

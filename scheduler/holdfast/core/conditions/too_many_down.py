@@ -49,8 +49,9 @@ def _of_pod_type(view: View, spec: PodSpec, down: Collection[Condition]) -> Iter
     any_lost_readiness = any(condition.code is ConditionCode.READINESS_LOST for condition in down)
     tolerated_count = max(spec.max_unavailable, 1)
     if any_lost_readiness:
-        # Lost readiness is only a warning, which says that the service still serves. That would be
-        # false if no instance is left, so that case is never tolerated.
+        # An instance that fails its readiness check only has a warning, which implies that the
+        # service still serves. So at least one instance must be left, whatever the limit is. For
+        # example, the only instance of a pod type is reported here as soon as it is not ready.
         tolerated_count = min(tolerated_count, spec.count - 1)
     if len(down) <= tolerated_count:
         return

@@ -37,6 +37,7 @@ def of_triggers(view: View) -> Iterator[Condition]:
 def _of_late_plan(view: View, plan: PlanSpec, record: TriggerRecord) -> Iterator[Condition]:
     """Yield a condition if the earliest deadline of the plan's triggers has passed."""
     assert plan.triggers is not None
+    # For each trigger that waits for a run, the time from which the plan counts as late.
     deadlines = late_times(plan.triggers, record)
     if not deadlines:
         return
@@ -52,6 +53,7 @@ def _of_late_plan(view: View, plan: PlanSpec, record: TriggerRecord) -> Iterator
 
 
 def _describe_missed_run(trigger: Trigger, record: TriggerRecord, now: float) -> str:
+    """Return which run is missing: one after a change or a grown `count`, or a scheduled run."""
     if trigger is not Trigger.SCHEDULE:
         due_since = record.changed_at if trigger is Trigger.CHANGE else record.grown_at
         return (
@@ -61,6 +63,7 @@ def _describe_missed_run(trigger: Trigger, record: TriggerRecord, now: float) ->
     last_complete_run_began = record.proven
     if last_complete_run_began:
         return f"its last complete run began {duration(now - last_complete_run_began)} ago"
+    # `scheduled_at` is when the plan got its schedule.
     return f"no run is complete after {duration(now - record.scheduled_at)}"
 
 
@@ -76,6 +79,7 @@ def _delay_suffix(view: View, record: TriggerRecord) -> str:
 
 def _of_suspended_plan(plan: PlanSpec, record: TriggerRecord) -> Iterator[Condition]:
     """Yield a condition if `plan pause` or `plan stop` has switched the automatic start off."""
+    # `suspended` is the name of the command that the operator has typed, or None.
     if record.suspended is None:
         return
     subject = _subject(plan)
@@ -90,6 +94,7 @@ def _of_suspended_plan(plan: PlanSpec, record: TriggerRecord) -> Iterator[Condit
 def _of_timed_out_task(plan: PlanSpec, record: TriggerRecord) -> Iterator[Condition]:
     """Yield a condition if the run under way has stopped a task that exceeded its `timeout`."""
     run = record.open_run
+    # `timed_out` names the task that was stopped, if any.
     if run is None or not run.timed_out:
         return
     subject = _subject(plan)
@@ -108,7 +113,8 @@ def _of_missing_secret(view: View, plan: PlanSpec) -> Iterator[Condition]:
         if why_missing := view.shortage.why_task_secrets_missing(pod_spec, [task_spec.name]):
             subject = _subject(plan)
             text = f"{subject} cannot run: {why_missing}"
-            # No server needs this secret, so the impact on the data is that of a late plan.
+            # The usual sentence of this code says that instances cannot start again. But only the
+            # plan's task needs this secret, so take the sentence of a late plan.
             data = ConditionCode.PLAN_LATE.data
             command = _show_command(plan)
             yield make_condition(

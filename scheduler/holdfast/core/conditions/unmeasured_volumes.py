@@ -65,7 +65,7 @@ def silent_executor_condition(
     if started_at is None:
         return None
     if severity_of_missing_report(view, started_at, TWO_MISSED_REPORTS_SECONDS) is INFO:
-        return None
+        return None  # The executor has just started, or the scheduler has just subscribed.
     subscribed_since = view.evidence.listening_since or 0.0
     silent_since = max(started_at, measurement.reported_at if measurement else subscribed_since)
     if view.taken_at < silent_since + TWO_MISSED_REPORTS_SECONDS:
@@ -87,7 +87,11 @@ def silent_executor_condition(
 def unmeasured_condition(
     view: View, pod: Pod, volume: AnyVolume, measurement: VolumeMeasurement | None
 ) -> Condition | None:
-    """Return the condition of a volume without a fresh measurement, or None if none is due yet."""
+    """Return the condition of a volume without a fresh measurement, or None if none is due yet.
+
+    After the tests for whether a measurement is expected at all, the gap is one of three: the
+    present executor has never reported; the last probe has expired; or only the count is missing.
+    """
     started_at = running_since(pod)
     if started_at is None:
         return None
@@ -99,6 +103,7 @@ def unmeasured_condition(
         return None  # This executor is too old to measure volumes.
     reports_every_minute = EVIDENCE in features
     grace_seconds = STALE_RESULT_SECONDS if reports_every_minute else OLD_EXECUTOR_SECONDS
+    # The severity if no report arrives: INFO within the grace time, and WARNING afterwards.
     silence_severity = severity_of_missing_report(view, started_at, grace_seconds)
 
     if measurement is None or measurement.reported_at < started_at - FIRST_REPORT_SECONDS:
@@ -150,7 +155,10 @@ def _gap_in_probes(
 def _gap_in_counts(
     measurement: VolumeMeasurement, started_at: float, now: float
 ) -> _MeasurementGap | None:
-    """Return the gap since the last count of the files, or None if no count is due."""
+    """Return the gap since the last count of the files, or None if no count is due.
+
+    The caller has found that the count is missing or has expired.
+    """
     if measurement.fault is not None:
         return None  # The fault has its own condition.
     if now >= measurement.count_expires:

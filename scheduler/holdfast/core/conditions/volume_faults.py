@@ -36,8 +36,9 @@ def stored_fault(
 ) -> FileSystemFault | None:
     """Return the fault that is stored in the record of a local volume, or None.
 
-    A vanished volume always counts. Any other stored fault comes from an earlier scheduler, and
-    only counts until this scheduler has its own `measurement`.
+    Measurements are only kept in memory, so a fault is also stored, for the next scheduler. Once
+    this scheduler has its own `measurement`, that replaces the stored fault. The exception is a
+    volume that has vanished, which counts for as long as its record says so.
     """
     vanished_since = volume.vanished
     if vanished_since is not None:

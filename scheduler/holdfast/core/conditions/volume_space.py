@@ -5,7 +5,8 @@ size, and the free space of the agent's file system, which other volumes may sha
 helps against the first limit.
 
 A replicated volume is an image in a Ceph storage, with its own file system. It can grow while it is
-in use, and its file system grows with it. So growth helps against each of its shortages.
+in use, and its file system grows with it. So growth helps against each of its shortages. In the
+code, `volume.grows_in_use` is true exactly for a replicated volume.
 
 `volumes.py` uses `VolumeSpace` to find conditions, which are the faults that operators are shown.
 The code reads the view, a snapshot of the service. All sizes are in MB.
@@ -94,11 +95,13 @@ class VolumeSpace:
             yield from self._of_replicated_volume()
 
     def _describe_full_volume(self) -> str:
+        """Return what the full volume lacks: space, inodes, or both."""
         lacks_space = VolumeShortage.DISK in self._shortages
         lacks_inodes = VolumeShortage.INODES in self._shortages
         if self._volume.grows_in_use:
             text = f"it is full: {self._space_left}"
             return f"{text}, and {self._inodes_left}" if lacks_inodes else text
+        # The numbers show enough space and inodes, but a write has failed for lack of space.
         if not lacks_space and not lacks_inodes and self._measurement.free >= ENOUGH_MB:
             return (
                 f"its disk on {self._host} has {self._space_left}, but refused a write for lack of"
@@ -112,9 +115,14 @@ class VolumeSpace:
         return f"its disk on {self._host} is full: {'; '.join(details)}"
 
     def _of_local_volume(self, is_growth_proposed: bool) -> Iterator[Condition]:
-        """Yield the worst lack of space. A present shortage comes before a forecast."""
+        """Yield the worst lack of space. A present shortage comes before a forecast.
+
+        The volume's own size is not reported while a growth waits for approval. Its forecast is
+        also left out if the volume will grow automatically. The disk is reported in any case.
+        """
         size_mb = self._volume.size_mb
         use = f"{self._used_mb:.0f} of {size_mb:g} MB are used"
+        # The rates are in MB per second. A rate only exists if that shortage is forecast.
         volume_rate = self._measurement.growth_rates.get(VolumeShortage.SIZE_SOON)
         disk_rate = self._measurement.growth_rates.get(VolumeShortage.DISK_SOON)
         if VolumeShortage.SIZE in self._shortages and not is_growth_proposed:
@@ -193,6 +201,7 @@ def growth_arguments(view: View, name: str, volume: AnyVolume) -> tuple[str, ...
     new_size_mb = _round_up_to_two_digits(GROWTH_FACTOR * max(volume.size_mb, used_mb))
     specs_by_path = _volume_specs_by_path(view, type_of(name))
     if not volume.grows_in_use:
+        # A MOUNT volume takes an entire disk, so it cannot grow.
         if not volume.can_grow or volume.path not in specs_by_path:
             return ()
         if _free_disk_mb(view, volume) < new_size_mb - used_mb:

@@ -1,4 +1,4 @@
-"""Reports the volumes that are short of space, have a fault, are not measured, or linger on.
+"""Reports the volumes that are short of space, have a fault, are not measured, or stay too long.
 
 Each executor measures the volumes of its pod instance, and reports the results once a minute. This
 covers local volumes (persistent volumes on the agent's disk) and replicated volumes (images in a
@@ -8,6 +8,10 @@ service.
 `summary.py` calls `of_volumes`, which yields conditions: the faults that operators are shown. This
 module decides which test applies to each volume. The tests are in `volume_space.py`,
 `volume_faults.py` and `unmeasured_volumes.py`.
+
+Three further conditions come from this module itself: a growth that waits for an operator's
+approval, a `grow` rule of svc.yml that has no effect, and a volume that is still there a day after
+an operator has asked to destroy it.
 """
 
 from collections.abc import Iterator, Sequence
@@ -73,6 +77,12 @@ def _of_mounted_volumes(view: View) -> Iterator[Condition]:
     """Yield the faults and shortages of all mounted volumes, and then the missing measurements.
 
     This loop runs for every volume of the service, so cheap tests skip the healthy volumes.
+
+    For each volume:
+
+    1. A fault that is stored in its record is reported, and nothing else.
+    2. Otherwise a measured fault, or a lack of space, is reported.
+    3. A missing measurement is reported in addition, unless a hanging write explains it.
     """
     with_proposed_growth = {(growth.pod, growth.path) for growth in view.proposed_growth}
     missing_measurements: list[Condition] = []
@@ -108,7 +118,8 @@ def _may_have_problem(view: View, volume: AnyVolume, measurement: VolumeMeasurem
     """Return False if the volume certainly has no fault and enough space."""
     if measurement is None or measurement.shortages or measurement.fault:
         return True
-    # The volume may have shrunk since it was measured, so compare its use with its present size.
+    # The volume's size may have changed since it was measured, so compare its use with the present
+    # size. `SIZE_USED.begins` is the share of the size at which a shortage begins.
     use = view.volume_use.get(volume.id)
     return use is not None and use.used >= SIZE_USED.begins * volume.size_mb
 
@@ -129,6 +140,7 @@ def _of_fault_or_shortage(
         use = view.volume_use.get(volume.id)
         if use is None:
             return
+        # Only the use of the volume is known. That is enough to find a lack of space.
         measurement = VolumeMeasurement(disk=use.disk, free=use.free)
     fault = measurement.fault
     if fault is None or fault.kind == NO_SPACE:

@@ -94,7 +94,11 @@ def _plan_name(mode: Mode, backup: BackupSpec) -> str:
 
 
 def _with_report(item: WorkItem, report: ProgressReport, now: float) -> WorkItem:
-    """Return the item with the numbers and the text that follow from the executor's last report."""
+    """Return the item with the numbers and the text that follow from the executor's last report.
+
+    A stage that transfers data shows bytes. A check of several parts shows parts. Any other stage
+    shows only its description. `progress.idle` is the seconds since `done` last changed.
+    """
     progress = report.progress
     report_age = now - report.at
     is_outdated = report_age >= SILENT_SECONDS

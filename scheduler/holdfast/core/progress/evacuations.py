@@ -35,7 +35,14 @@ class EvacuationProgress:
 
 
 def evacuation_progress(view: View, host: str) -> EvacuationProgress:
-    """Return how far the service has left the host."""
+    """Return how far the service has left the host.
+
+    The host must stay up for as long as:
+
+    1. an instance is still there, or a move reads or writes there;
+    2. an instance that has left does not serve yet, or its old task may still run there;
+    3. an unused volume there may be the last copy of its data.
+    """
     remaining = sorted(
         pod.name
         for pod in view.pods.values()
@@ -57,11 +64,11 @@ def evacuation_progress(view: View, host: str) -> EvacuationProgress:
 
     for_operator = []
     for volume_id, last_copy in last_copies(view).items():
-        # `view.intents` has the volumes that are about to be destroyed.
+        # Skip the volumes on other hosts, and those that are about to be destroyed.
         if last_copy.blocked_host != host or volume_id in view.destroy_intents:
             continue
         message = _last_copy_message(view, host, volume_id, last_copy)
-        if last_copy.temporary:
+        if last_copy.temporary:  # The doubt ends by itself as soon as the instances serve.
             reasons.append(message)
         else:
             for_operator.append(message)
@@ -113,7 +120,8 @@ def moves_using_host(view: View, host: str) -> Iterator[tuple[str, str]]:
         if move.phase in PHASES_BEFORE_SWITCH and host == move.source_host:
             yield name, f"{name} is moving away from {host}"
         elif move.phase in PHASES_BEFORE_SWITCH and host == (move.target_host or move.to):
-            # Volumes in Ceph are only attached on the target, unless the move converts them.
+            # The host is the chosen target, or else the one that the operator has named (`to`).
+            # Volumes in Ceph are not copied there, but only attached.
             action = "moving" if move.only_reattaches(view.pods.get(name)) else "being copied"
             yield name, f"{name} is {action} to {host}"
         elif _has_copy_task_on(move, host):
@@ -133,7 +141,7 @@ def reasons_moves_need_host(view: View, host: str) -> list[str]:
 
 def _has_copy_task_on(move: Move, host: str) -> bool:
     """Return whether the move's sending or receiving task may still run on the host."""
-    session = move.session
+    session = move.session  # the present attempt to copy, with its two tasks
     if session is None:
         return False
     if move.target is not None and move.target.hostname == host and session.receiver.live:
@@ -192,7 +200,7 @@ def _not_serving_elsewhere(view: View, host: str) -> Iterator[tuple[str, str]]:
             yield name, "does not serve yet"
             continue
         if view.paused.get(name):
-            continue
+            continue  # An operator has paused it, so it is not expected to serve.
         # `down` has False for an instance that is down, and True for one that has just got ready.
         if maintenance.down.get(name) is False or maintenance.may_not_serve(name):
             yield name, f"does not serve on {reservation.hostname}"

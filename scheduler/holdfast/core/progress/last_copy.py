@@ -75,7 +75,12 @@ class _RetiredVolume(NamedTuple):
 
 
 def last_copies(view: View) -> dict[str, LastCopy]:
-    """Return by volume id the unused volumes that may be the last copy of their data."""
+    """Return by volume id the unused volumes that may be the last copy of their data.
+
+    All unexplained volumes are returned. For a retired volume with data, the reason for its
+    retirement says which proof is possible: proof 2 after a move, proof 3 after a replacement or a
+    removal, and none otherwise.
+    """
     findings = dict(_unexplained_volumes(view))
     retired_by_id = dict(_retired_volumes_with_data(view))
     # The result is the same for all volumes of a pod type, and needs a scan of its instances.
@@ -86,6 +91,8 @@ def last_copies(view: View) -> dict[str, LastCopy]:
                 why = f"{volume.pod} is not known to serve on the copy, and this is the way back"
                 findings[volume_id] = LastCopy(why, volume.host, temporary=True)
         elif volume.reason.code in CODES_RELYING_ON_PEERS:  # the instance was replaced or removed
+            # The reason's `subject` is a stored detail. This value says that the other instances
+            # had copies of this volume's data, and that their present data comes from them.
             peers_descend_from_volume = volume.reason.subject == PEERS_HAVE_COPY
             doubt = check_peers(type_of(volume.pod), peers_descend_from_volume)
             if doubt is not None:
@@ -113,7 +120,8 @@ def _unexplained_volumes(view: View) -> Iterator[tuple[str, LastCopy]]:
     for image_id in view.replicas.unrecorded_images():  # images in Ceph that the records lack
         yield image_id, LastCopy(_OF_OTHER_SERVICE)
     for volume_id, replicated in view.replicas.volumes.items():
-        # Only Ceph can show that a retired volume was used again without the records' knowledge.
+        # If the records are outdated, a volume that they show as retired (`left`) may be in use
+        # again. Only Ceph can rule that out, so the volume is in doubt while Ceph is unavailable.
         why_unavailable = (
             view.replicas.why_unavailable(replicated.storage) if replicated.left else ""
         )
@@ -121,7 +129,9 @@ def _unexplained_volumes(view: View) -> Iterator[tuple[str, LastCopy]]:
             yield volume_id, LastCopy(why_unavailable)
 
     for move in view.moves.values():
-        # If the records are outdated, the instance may already have written to the move's target.
+        # A move is "doubted" if the records may come from an older copy. The instance may then have
+        # switched to the move's target and written there, although the records do not say so.
+        # While the move still wants that target, the doubt can end by itself.
         if move.target is not None and move.pod in view.doubted_moves:
             finding = LastCopy(_NOT_IN_RECORDS, move.target.hostname, temporary=move.wants_target)
             for volume in move.target.volumes:
@@ -138,7 +148,9 @@ def _quarantined_volumes(view: View) -> Iterator[tuple[str, LastCopy]]:
             continue
         is_given_up = resource.labels.get(RESOURCE_ID) in view.given_up_ids
         host = "" if is_given_up else resource.hostname
-        if not resource.owner:  # its labels name no other installation
+        # By its labels, the volume is this service's own, or of another installation with the same
+        # service name, or of another service in a shared role.
+        if not resource.owner:
             yield volume_id, LastCopy(_NOT_IN_RECORDS, host)
         elif service.shared_role is None or resource.labels.get(SERVICE_LABEL) == service.name:
             yield volume_id, LastCopy(_OF_OTHER_INSTALLATION.format(resource.owner), host)
@@ -147,7 +159,10 @@ def _quarantined_volumes(view: View) -> Iterator[tuple[str, LastCopy]]:
 
 
 def _retired_volumes_with_data(view: View) -> Iterator[tuple[str, _RetiredVolume]]:
-    """Yield each retired volume with its id, except those with proof 1, such as half copies."""
+    """Yield each retired volume with its id, except those that never had data of their own.
+
+    Such a volume (proof 1) is empty, or has only an unfinished copy or a part of a backup.
+    """
     for retired in view.retired.values():
         host = retired.reservation.hostname
         for volume in retired.reservation.volumes:
@@ -159,7 +174,8 @@ def _retired_volumes_with_data(view: View) -> Iterator[tuple[str, _RetiredVolume
         retirement = replicated.left
         if retirement is None or not replicated.created:
             continue
-        # A partly filled volume counts only if it was kept because it may have other files.
+        # A volume with an unfinished copy has no data of its own. The exception is marked with
+        # KEEP_HALF_COPY: it was kept because it may also have files that are no part of the copy.
         if not retirement.partial or retirement.reason.subject == KEEP_HALF_COPY:
             yield volume_id, _RetiredVolume(replicated.pod, replicated.path, retirement.reason)
 
@@ -167,7 +183,11 @@ def _retired_volumes_with_data(view: View) -> Iterator[tuple[str, _RetiredVolume
 def _was_copied_to_current_volume(
     view: View, volume: _RetiredVolume, retired_by_id: Mapping[str, _RetiredVolume]
 ) -> bool:
-    """Return whether a chain of moves leads from the volume to a current volume of its instance."""
+    """Return whether a chain of moves leads from the volume to a current volume of its instance.
+
+    For example, a move has copied A to B, and a later move B to C, which is in use. Then the result
+    is True for both A and B.
+    """
     pod = view.pods.get(volume.pod)
     current_ids: set[str] = set()
     if pod:
@@ -199,8 +219,10 @@ def _check_peer_copies(
     serving_copies = 0
     for index in range(spec.count):
         pod = view.pods.get(f"{pod_type}-{index}")
+        # An instance has a copy once it is deployed, unless it is being replaced or restored.
         if pod is not None and has_copy(pod) and _is_serving(view, pod.name):
             serving_copies += 1
+    # This is None if svc.yml says that the instances have copies, and enough of them serve.
     why = why_may_be_only_copy(spec, serving_copies)
     if not why:
         return None

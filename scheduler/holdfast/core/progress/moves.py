@@ -81,7 +81,7 @@ def used_bytes(view: View, name: str) -> int | None:
 
 
 def copy_progress(view: View, move: Move) -> CopyProgress:
-    """Return the numbers of the move. They are empty if it copies nothing, or has ended in vain."""
+    """Return the numbers of the move. They are empty if it copies nothing, or was given up."""
     if move.only_reattaches(view.pods.get(move.pod)):
         return CopyProgress()
     if move.phase in (MovePhase.SWITCHED, MovePhase.DONE):
@@ -98,6 +98,7 @@ def copy_progress(view: View, move: Move) -> CopyProgress:
 def _last_report_of_sender(view: View, move: Move) -> ProgressReport | None:
     """Return the last report of the current attempt to copy (the *session*), if there is one."""
     session = move.session
+    # A move `wants_target` while it has reserved a target, and still intends to switch to it.
     if session is None or not move.wants_target or session.over or session.sender is None:
         return None
     return view.task_progress.get(session.sender.id)
@@ -106,6 +107,11 @@ def _last_report_of_sender(view: View, move: Move) -> ProgressReport | None:
 def _numbers_from_report(
     view: View, move: Move, report: ProgressReport, measured_bytes: int | None
 ) -> CopyProgress:
+    """Return the numbers that follow from the sender's last report.
+
+    `measured_bytes` is the measured use of the volumes. It stands in for a total that the sender
+    has not reported (0), unless more than that has already been copied.
+    """
     progress = report.progress
     total: int | None = None
     if progress.total:
@@ -113,7 +119,7 @@ def _numbers_from_report(
     elif measured_bytes is not None and measured_bytes >= progress.done:
         total = measured_bytes
 
-    idle_seconds = progress.idle
+    idle_seconds = progress.idle  # for how long the sender has copied no byte
     report_age = view.taken_at - report.at
     if report_age >= SILENT_SECONDS:  # a sender that has stopped reporting counts as idle
         idle_seconds += report_age
@@ -127,7 +133,7 @@ def _numbers_from_report(
             seconds_left = (total - progress.done) / rate
 
     pause = None
-    if progress.pause is not None:
+    if progress.pause is not None:  # the sender's estimate of the last pass, in seconds
         pod_type = type_of(move.pod)
         delays = (spec.shutdown_delay for spec in view.service.pods if spec.type == pod_type)
         pause = progress.pause + next(delays, 0)
@@ -162,6 +168,7 @@ def is_source_in_maintenance(view: View, move: Move) -> bool:
 def volumes_retired_by(view: View, move: Move) -> list[str]:
     """Return the ids of the volumes that the move has retired, and that still exist."""
     volume_ids: list[str] = []
+    # `move.source` is the id of the reservation that the instance has left.
     for retired in view.retired.values():
         if (
             retired.reason.code is CauseCode.MOVED
@@ -170,7 +177,8 @@ def volumes_retired_by(view: View, move: Move) -> list[str]:
             volume_ids += (volume.id for volume in retired.reservation.volumes)
             break
     if move.storage:
-        # A conversion can also retire replicated volumes. Their records name the move's id.
+        # A conversion can also retire replicated volumes. The `subject` of the stored reason for
+        # their retirement is a list of ids, which includes the id of the move.
         volume_ids += sorted(
             entry.volume.id
             for entry in retired_volumes(view)
@@ -257,6 +265,7 @@ def _describe_numbers(numbers: CopyProgress, phase: MovePhase) -> Iterator[str]:
 
 def moves_under_way(view: View) -> Iterator[WorkItem]:
     """Yield an item for each move that has not ended, the oldest first. A move has no plan."""
+    # `move.ordered` is the time at which the move was requested.
     for move in sorted(view.moves.values(), key=lambda move: (move.ordered, move.pod)):
         if move.phase in ENDED_MOVE_PHASES:
             continue

@@ -73,6 +73,8 @@ def _has_begun(view: View, plan: Plan, open_steps: Sequence[Step]) -> bool:
         run_log = view.backup_runs.get(plan.name)
         latest_run = run_log.latest if run_log is not None else None
         return latest_run is not None and not latest_run.ended and not plan.errors
+    # A plan of svc.yml is `interrupted` both before its start and while it is paused. Only a paused
+    # plan can have a step that has begun.
     if plan.name in BUILT_IN or not plan.interrupted:
         return True
     return any(step.status in BEGUN_STATUSES for step in open_steps)
@@ -97,6 +99,7 @@ def _work_item(
         if remaining:  # it is 0 when the last step has used up its usual time
             seconds_left = remaining
             phrases.append(f"about {duration(seconds_left)} left")
+    # An update is `stopped` if an instance fails under the new definition.
     if plan.stopped or plan.status is PlanStatus.WAITING:
         phrases.append("paused")
 
@@ -155,13 +158,14 @@ def _kind_and_title(view: View, plan: Plan, open_steps: Sequence[Step]) -> tuple
 def _recovery_title(view: View, open_steps: Sequence[Step]) -> str:
     """Return what the recovery plan is doing: it also runs restores and operators' restarts."""
     pods = [view.pods[step.pod] for step in open_steps if step.pod in view.pods]
-    # A restore sets the backup (`source`), or the address to which the instance returns (`home`).
+    # During a restore, a record names the backup, or the address that the instance had before.
     if any(pod.address_before_restore or pod.restore_source for pod in pods):
         return "restore"
     for pod in pods:
-        if pod.predecessor:
+        if pod.predecessor:  # The instance is being replaced.
             return RECOVERY
         for task in pod.tasks:
+            # A task other than a backup has failed, or is on an unreachable agent.
             if task.name not in view.service.backups and (task.failure_count or task.uncertain):
                 return RECOVERY
     return "restart"
@@ -187,9 +191,8 @@ def _launch_times(view: View, plan: Plan, steps: Sequence[Step]) -> list[float]:
 
 def _is_from_current_run(view: View, plan: Plan, step: Step, task: Task) -> bool:
     """Return whether the plan's current run has launched the task, and not an earlier run."""
-    if (
-        plan.name == DEPLOY and view.deployed_config_id != view.target_id
-    ):  # a deployment or an update
+    # During a deployment or an update, the run's tasks are those with the new definition.
+    if plan.name == DEPLOY and view.deployed_config_id != view.target_id:
         return task.config_id == view.target_id
     if plan.name in BUILT_IN:  # a complete step may have been launched long ago
         return step.status is not PlanStatus.COMPLETE

@@ -7,6 +7,9 @@ higher epoch cuts off the earlier user.
 
 All functions read a *view*, the immutable snapshot of a service. `view.replicas` has the records of
 the volumes, and the last response of each storage.
+
+The sections cover the storages, the volumes of an instance, the changes that one volume waits for,
+and the evidence that its file system is damaged.
 """
 
 from holdfast.agent.ceph.rules.claim import Claim
@@ -34,7 +37,7 @@ FRESH_SECONDS = 60.0
 def storage_states(view: View) -> dict[str, ObservedStorage]:
     """Return by name the state of each storage that svc.yml names or that the service uses."""
     names = {volume.storage for spec in view.service.pods for volume in spec.replicated_volumes}
-    names |= view.replicas.classes
+    names |= view.replicas.classes  # the storages that the service already uses
     return {name: view.replicas.storages.get(name, ObservedStorage()) for name in sorted(names)}
 
 
@@ -49,6 +52,7 @@ def fresh_pool(view: View, storage: str) -> PoolState | None:
     state = view.replicas.storages.get(storage)
     if state is None or view.taken_at - state.at > FRESH_SECONDS:
         return None
+    # `state.at` is the time of the last response.
     has_failed_since = state.failure is not None and state.failure.since > state.at
     return None if has_failed_since else state.pool
 
@@ -76,6 +80,7 @@ def unknown_volumes(view: View, pod: Pod) -> list[str]:
 
     The list is empty while any storage is unavailable, because that storage may have the volumes.
     """
+    # These are the volumes whose claim names the instance.
     found_in_storage = view.replicas.found_by_instance.get(pod.name, ())
     volume_ids = [
         volume_id
@@ -134,6 +139,7 @@ def pending_size_mb(view: View, volume: ReplicatedVolume) -> int | None:
 def file_system_lags(view: View, volume: ReplicatedVolume) -> bool:
     """Return whether the file system was clearly smaller than the image at the last measurement."""
     measurement = view.evidence.volumes.get(volume.id)
+    # A file system needs a part of its image for itself: a share, and a fixed amount.
     smallest_normal_mb = volume.size_mb * (1 - OVERHEAD) - OVERHEAD_MB
     return measurement is not None and 0 < measurement.disk < smallest_normal_mb
 
@@ -147,13 +153,15 @@ def pending_change(view: View, volume: ReplicatedVolume) -> str:
         return "be destroyed"
     if not volume.created:
         return "be created"
-    if volume.foreign:  # it is of another installation, and is taken over only if it is in use
+    if volume.foreign:
+        # Its claim names another installation of the service. If an operator has given the volume
+        # to an instance, so that it is not retired (`left`), the claim must be taken over.
         return "be taken over" if volume.left is None else ""
     if wanted_mb := pending_size_mb(view, volume):
         return f"grow to {wanted_mb} MB"
-    if volume.drop:
+    if volume.drop:  # the names of the snapshots to remove
         return f"have its snapshot {volume.drop[0]} removed"
-    if volume.take:
+    if volume.take:  # the names of the snapshots to take
         return f"get the snapshot {volume.take[0]}"
     if source := unfinished_clone_source(view, volume):
         return f"finish its copy from {source}"
@@ -161,7 +169,11 @@ def pending_change(view: View, volume: ReplicatedVolume) -> str:
 
 
 def unfinished_clone_source(view: View, volume: ReplicatedVolume) -> str:
-    """Return the volume or service from which a clone still copies its data; "" if none."""
+    """Return the volume or service from which a clone still copies its data; "" if none.
+
+    A clone is a volume that begins with the snapshot of another volume. Its image has a parent in
+    Ceph until all data of that snapshot has been copied.
+    """
     image = view.replicas.image_of(volume)
     if image is None or not image.has_parent:
         return ""
@@ -208,7 +220,11 @@ def _damage_found_by_executor(
 
 
 def _is_superseded(view: View, pod: Pod, failure: LastFailure) -> bool:
-    """Return whether a task launched after the failure has worked, or has failed much later."""
+    """Return whether a task launched after the failure has worked, or has failed much later.
+
+    In both cases the volume could be mounted again, so the failure no longer proves any damage. A
+    task has worked if it has finished, or has run for STEADY_SECONDS.
+    """
     for task in pod.tasks:
         if task.launched_at < failure.at:
             continue

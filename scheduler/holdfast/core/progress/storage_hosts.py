@@ -17,8 +17,7 @@ from holdfast.core.view import View
 
 @dataclass(frozen=True, slots=True)
 class _Machine:
-    """The little that is known of a host here, in the form that `ceph_host_of` matches with
-    Ceph's."""
+    """The name and address of a host, by which `ceph_host_of` finds it among Ceph's hosts."""
 
     hostname: str
     ip: str
@@ -35,6 +34,7 @@ def _ceph_hosts_with_data(
     ceph_hosts = {}
     for host in hosts:
         ceph_host = ceph_host_of(pool, _Machine(host, ip_by_host.get(host, host)))
+        # `share` is the part of the pool, from 0 to 1, of which the host has a current copy.
         if ceph_host is not None and ceph_host.share:
             ceph_hosts[host] = ceph_host
     return ceph_hosts
@@ -93,6 +93,7 @@ def _fewest_current_copies(pool: PoolState) -> int:
 
 def _count_failure_domains(pool: PoolState, ceph_hosts: Collection[HostCopy]) -> int:
     """Return in how many failure domains the hosts are. Each domain counts as one lost copy."""
+    # Ceph puts each copy into another failure domain: a disk ("osd"), a host, or a zone.
     if pool.failure_domain in ("host", "osd"):
         return len({host.name for host in ceph_hosts})
     return len({host.zone or host.name for host in ceph_hosts})

@@ -1,4 +1,4 @@
-"""Lists all long work of a service, for `GET /work`: plans, backup tasks and moves.
+"""Lists all long work of a service, for `GET /work`: plans, backup tasks, moves, an adoption.
 
 A *plan* is a sequence of steps, such as an update or a backup of all instances. A *move* takes an
 instance with its data to another agent, and belongs to no plan. An *adoption* takes over instances

@@ -56,6 +56,8 @@ def with_remedies(view: View, conditions: Sequence[Condition]) -> Iterator[Condi
     ranking = RemedyRanking(view, fault_by_instance)
     remedies_by_instance = {name: ranking.remedies_for(name) for name in fault_by_instance}
     for condition in conditions:
+        # A condition of one instance gets its remedies. The condition that too many instances of a
+        # pod type are down gets the best command of those instances. All others stay as they are.
         if condition.instance in remedies_by_instance and _can_have_remedies(view, condition):
             yield _advise_on_instance(view, condition, remedies_by_instance[condition.instance])
         elif (
@@ -69,7 +71,8 @@ def with_remedies(view: View, conditions: Sequence[Condition]) -> Iterator[Condi
 
 def _can_have_remedies(view: View, condition: Condition) -> bool:
     if condition.code is ConditionCode.INSTANCE_STOPPED:
-        # A stop on purpose needs no remedy, unless the drained agent may never come back.
+        # A stop on purpose needs no remedy. The exception is an instance whose agent Mesos has
+        # drained long ago, because that agent may never come back.
         return is_long_drained(view, condition.instance or "")
     return condition.code in _CODES_WITH_REMEDIES
 
@@ -120,7 +123,11 @@ def _advise_on_instance(
 
 
 def _may_end_automatically(view: View, condition: Condition) -> bool:
-    """Return whether a policy of svc.yml will replace the instance or fail it over."""
+    """Return whether a policy of svc.yml will replace the instance or fail it over.
+
+    A replacement starts it with empty volumes. A failover starts it on another agent with its
+    volumes in Ceph.
+    """
     if condition.code is ConditionCode.AGENT_UNREACHABLE:
         return True  # Without such a policy, this condition is CRITICAL already.
     decision = view.recovery_decisions.get(condition.instance or "")
@@ -149,8 +156,8 @@ def _advise_on_pod_type(
 def _command_for_best_remedy(remedies: Sequence[Remedy]) -> str | None:
     """Return the command for the first remedy that has one, or None if no remedy has a command.
 
-    If that remedy needs an operator's consent, return `holdfast recover` instead, which shows the
-    alternatives and asks.
+    If that kind of remedy (its `way`) needs an operator's consent, for example because it gives up
+    data, return `holdfast recover` instead, which shows the alternatives and asks.
     """
     for remedy in remedies:
         if remedy.arguments:

@@ -1,8 +1,9 @@
 """Finds the older data that a failed pod instance can return to, and offers it as remedies.
 
 A remedy is one way out of a fault, with the `holdfast` command that takes that way. The remedies of
-this module lose the newest writes. Each has the time up to which it keeps the data, so that
-`ranking.py` can put the newest data first. There are three sources of older data:
+this module lose the newest writes. Each has `data_until`, the time up to which it keeps the data,
+so that `ranking.py` can put the newest data first. NO_DATA ranks below every time. There are three
+sources of older data:
 
 - A retired volume. When an instance leaves its volumes, for example in a replacement, the volumes
   are kept until an operator destroys them.
@@ -12,7 +13,9 @@ this module lose the newest writes. Each has the time up to which it keeps the d
 If svc.yml sets `min-serving-copies`, the instances have copies of each other's data. One instance
 then cannot return to older data alone, so a restore applies to all instances of the pod type.
 
-The code reads the view, a snapshot of the service's state.
+Two related kinds of remedies are here, too: the alternatives to a restore that fails, and accepting
+the wrong data that was found on a volume. A remedy of the kind BY_HAND only describes a step, and
+has no command. The code reads the view, a snapshot of the service's state.
 """
 
 from collections.abc import Iterator
@@ -44,7 +47,8 @@ from holdfast_executor.contract.stamp import OLDER
 from holdfast_executor.contract.volume_use import NO_SPACE
 
 _RETIRED_FOR_OLDER_DATA = (CauseCode.FROM_BACKUP, CauseCode.VOLUME_RESTORED, CauseCode.ALL_RETURNED)
-"""With these causes, an operator has left a volume for older data, perhaps to undo an accident."""
+"""The reasons for a retirement in which an operator has chosen older data over this volume. The
+volume may therefore contain an accident, such as a dropped table."""
 
 
 class _LastBackup(NamedTuple):
@@ -101,6 +105,8 @@ class EarlierData:
         with_volume = (
             retired for retired in all_retired if volume_id in retired.former_record.volume_ids
         )
+        # A faulty or unreachable volume is still offered, because the return ends the failing
+        # restore. But it is not expected to bring the data back.
         if not all(self._is_usable(retired) for retired in with_volume):
             text += ", which was faulty or unreachable. That ends the restore"
             data_until = NO_DATA
@@ -164,7 +170,7 @@ class EarlierData:
         view = self._view
         reservation = retired.reservation
         if not reservation.volumes or not reservation.confirmed:
-            return False  # No volumes are known to exist.
+            return False  # It has no volumes, or it is not known that the agent has created them.
         if was_never_adopted(retired.former_record):
             return False  # The volumes belong to dcos-commons or Marathon.
         if _has_incomplete_data(retired):
@@ -173,6 +179,7 @@ class EarlierData:
             return False  # The agent is unreachable, or is in maintenance.
         for volume in reservation.volumes:
             is_being_destroyed = volume.id in view.destroy_intents
+            # A disposable volume is known to be empty, or to have only an unfinished copy.
             if is_being_destroyed or _may_be_damaged(volume) or is_disposable(retired, volume):
                 return False
         return not any(_was_lost(task) or _may_have_crashed_on_data(task) for task in retired.tasks)
@@ -202,7 +209,9 @@ class EarlierData:
         # With `latest`, the command chooses from the repository, and can skip a damaged backup.
         arguments: tuple[str, ...] = ("restore", f"latest:{target}")
         if backup.spec.knows_times:
-            # The backup has an archive of later writes, which seldom lags by more than minutes.
+            # This backup can be restored to a point in time, from an archive of later writes. The
+            # archive seldom lags by more than minutes, so the remedy ranks as keeping data until
+            # now.
             text += " and all that was archived since, and lose later writes"
             arguments += ("--time", "latest")
             data_until = self._view.taken_at
@@ -229,9 +238,8 @@ class EarlierData:
                 # With `member`, any one instance makes the backup for all instances.
                 began = max(record.last_existing_by_instance.values(), default=0.0)
             else:
-                began = min(
-                    record.last_existing_of(name) for name in names
-                )  # 0 if an instance has none
+                # Each instance has its own backup, so the oldest counts. It is 0 if one has none.
+                began = min(record.last_existing_of(name) for name in names)
             if began:
                 candidates.append(_LastBackup(began, backup))
         return max(candidates, key=lambda candidate: candidate.began, default=None)
@@ -244,13 +252,17 @@ class EarlierData:
         """
         target = _restore_target(pod, spec)
         began_by_id = self._recent_backups.get(target, {})
+        # `restore_source` is the backup that fills the instance's volumes, and `snapshot` is its
+        # id.
         failing_id = pod.restore_source.snapshot if pod.restore_source else ""
-        # If the failing backup is not a recent backup, no recent backup is known to be older.
+        # If the failing backup is not a recent backup, no recent backup is known to be older, and
+        # NO_DATA (minus infinity) excludes them all. Without its id, any recent backup will do.
         older_than = began_by_id.get(failing_id, NO_DATA) if failing_id else self._view.taken_at
         older_ids = [backup_id for backup_id, began in began_by_id.items() if began < older_than]
         is_filled_by_another_instance = pod.restore_source is None and _share_their_data(spec)
         if not older_ids or is_filled_by_another_instance:
             text = "If `holdfast backup list` has another backup, restore that one instead"
+            # The age is not known. The time 0 ranks below all known data, and above NO_DATA.
             return Remedy(RemedyKind.BY_HAND, text, data_until=0.0)
         newest_id = max(older_ids, key=lambda backup_id: began_by_id[backup_id])
         began = began_by_id[newest_id]
@@ -279,7 +291,9 @@ class EarlierData:
 def accept_wrong_data(pod: Pod) -> Remedy:
     """Return the remedy that continues with the other or older data that the volumes have.
 
-    The executor has found that data by the stamp of a volume, which has its id and its last time.
+    The executor keeps a stamp in each volume's directory, with the volume's id and a time. If the
+    stamp that it has `found` is OLDER than expected, the data is the instance's own, up to that
+    time. Any other mismatch means that the directory may have been exchanged.
     """
     data_times: list[float] = []
     for volume in pod.wrong_volumes:
@@ -307,9 +321,8 @@ def _has_incomplete_data(retired: Retired) -> bool:
     former = retired.former_record
     if is_half_restored(former) or retired.reason.code is CauseCode.HALF_COPY:
         return True
-    return (
-        former.predecessor is not None
-    )  # The instance had replaced another, and had not served yet.
+    # With a predecessor, the instance was a replacement that had not become ready yet.
+    return former.predecessor is not None
 
 
 def _may_be_damaged(volume: Volume) -> bool:

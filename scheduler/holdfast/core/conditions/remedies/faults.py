@@ -85,23 +85,27 @@ FAILURES_THAT_DATA_MAY_CAUSE = (FailureKind.CRASHED, FailureKind.ENDED, FailureK
 def lasting_fault(view: View, pod: Pod, conditions: Sequence[Condition]) -> LastingFault | None:
     """Return the lasting fault of the instance, or None while the instance may recover by itself.
 
-    `conditions` are the conditions of this instance.
+    `conditions` are the conditions of this instance. The tests are, in this sequence:
+
+    1. Its removal is stuck.
+    2. Its image in Ceph is unusable.
+    3. Its agent is lost, or a task on a lost agent may still write to its external volume.
+    4. A volume is wrong, gone or full, a restore fails, or the disk gives errors.
+    5. Its tasks crash, or are not ready.
     """
     condition_by_code = {condition.code: condition for condition in conditions}
     if ConditionCode.PLAN_STUCK in condition_by_code:
-        return (
-            LastingFault.CANNOT_LEAVE
-        )  # Only a removal reports a stuck plan for a single instance.
+        # Only the removal of an instance reports a stuck plan as a condition of that instance.
+        return LastingFault.CANNOT_LEAVE
     if any(code in condition_by_code for code in _UNUSABLE_IMAGE_CODES):
-        return (
-            LastingFault.IMAGE_UNUSABLE
-        )  # This outranks a lost agent: another agent would not help.
+        # This comes before a lost agent, because another agent could not use the image either.
+        return LastingFault.IMAGE_UNUSABLE
     if _has_lost_its_agent(view, pod):
         return LastingFault.AGENT_LOST
     if not pod.has_live_tasks and unreachable_writers(view, pod.name, view.unreachable_agents):
         return LastingFault.SECOND_WRITER
     if ConditionCode.VOLUME_MISMATCH in condition_by_code and _is_being_retried(view, pod):
-        return None
+        return None  # The operator may have put the right disk back. The new launch will show it.
     for code, fault in _FAULT_BY_CODE.items():
         if code in condition_by_code:
             return fault
@@ -134,14 +138,19 @@ def _has_lost_its_agent(view: View, pod: Pod) -> bool:
     """Return whether the agent of the instance is lost, and is not expected back by itself.
 
     An agent that was drained recently, or is in a scheduled maintenance, is expected back.
+
+    The recovery's decision says what is known about the agent of a failed instance. If it knows of
+    no problem with the agent, the list of unreachable agents decides.
     """
     if is_long_drained(view, pod.name):
         return True
     # The recovery has a decision for each failed instance. Its cause is DOWN if only tasks failed.
     decision = view.recovery_decisions.get(pod.name)
     if decision is not None and decision.cause is FailureCause.MARKED_GONE:
-        # The instance is replaced automatically, unless the recovery asks an operator, or the
-        # instance may still return to the scheduler from which Holdfast has taken it over.
+        # An instance on an agent that is marked gone is normally replaced automatically, so it
+        # needs no remedy. There are two exceptions. The recovery may ask an operator. Or Holdfast
+        # is taking the instance over from dcos-commons or Marathon, and may still give it back.
+        # Such an instance must keep its volumes, so it is never replaced automatically.
         return decision.choice is RecoveryChoice.ASK or may_be_given_back(pod)
     if decision is not None and decision.cause is not FailureCause.DOWN:
         return decision.cause is FailureCause.UNREACHABLE
@@ -150,7 +159,7 @@ def _has_lost_its_agent(view: View, pod: Pod) -> bool:
     if pod.reservation is None or pod.reservation.agent_id not in view.unreachable_agents:
         return False
     if pod.name in view.mesos_link.silent_instances:
-        return False  # The agent has only not yet registered with a new master.
+        return False  # The master is new, and the agent may still register with it.
     is_in_maintenance = pod.name in view.maintenance.may_go_down
     return not pod.has_live_tasks and not is_in_maintenance
 
@@ -176,8 +185,14 @@ def _fault_of_tasks(
 def _fault_of_crash_loop(
     view: View, pod: Pod, loop: CrashLoop, failure_kind: FailureKind
 ) -> LastingFault | None:
+    """Return the fault behind a crash loop, or None while the loop may end by itself.
+
+    A full disk and a failing update are lasting at once. Any other loop must first go on for a
+    while. Then it is CRASHES if the server needs the task and the data may be the cause, and
+    otherwise CANNOT_START.
+    """
     if _is_trying_another_definition(view, pod, loop.task):
-        return None
+        return None  # The new definition may be the fix.
     if failure_kind is FailureKind.DISK_FULL:
         return LastingFault.VOLUME_FULL
     has_stopped_the_update = pod.name in view.update_failures
@@ -220,7 +235,7 @@ def _runs_unproven_update(view: View, pod: Pod) -> bool:
     previous_spec = next((spec for spec in last_deployed.pods if spec.type == pod.type), None)
     if previous_spec is None or pod.index >= previous_spec.count:
         return True
-    # A task with a `run` was started by a plan of svc.yml, and not by the update.
+    # A task with a `plan_run` was started by a plan of svc.yml, and not by the update.
     failing_tasks = (task for task in pod.tasks if not task.available and not task.plan_run)
     return any(
         view.spec_at_launch(pod, task).tasks != previous_spec.tasks for task in failing_tasks

@@ -45,6 +45,7 @@ class PeerCopies:
         last_deployed = (
             view.configs.get(view.deployed_config_id) if view.deployed_config_id else None
         )
+        # While an update adds instances, those that have not joined yet do not count.
         spec = with_present_members(view.service.pod(pod_type), last_deployed, view.pods)
         serving = 0
         intact = 0
@@ -55,7 +56,7 @@ class PeerCopies:
                 continue
             if name in faults and faults[name] not in _FAULTS_WITH_INTACT_DATA:
                 continue
-            if has_copy(pod):
+            if has_copy(pod):  # It has been deployed, and is not being replaced or restored.
                 intact += 1
                 if _is_reliably_serving(view, name):
                     serving += 1
@@ -71,6 +72,7 @@ class PeerCopies:
     @property
     def have_survivor(self) -> bool:
         """Whether any instance has an intact copy, even if that copy may lack the last writes."""
+        # With `min-serving-copies: 0`, an empty instance does not depend on the other instances.
         return bool(self.spec.min_serving_copies) and self.intact > 0
 
     @property
@@ -88,7 +90,8 @@ class PeerCopies:
         """Whether a new instance needs a majority to join, and too few instances are intact."""
         if not self.spec.lost_majority:
             return False
-        # The other kinds of loss are the loss of the majority, and of the last instance.
+        # With only the intact instances, the worst loss is None, too few COPIES, the majority, or
+        # the last instance. The last two mean that no majority is left.
         return worst_loss(self.spec, self.intact) not in (None, LossKind.COPIES)
 
     def _is_enough_to_refill(self, instance_count: int) -> bool:

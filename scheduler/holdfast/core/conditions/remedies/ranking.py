@@ -12,6 +12,10 @@ the instance's volumes, or keeps them out of reach, remedies with other volumes 
 - Otherwise the instance can return to a backup, a snapshot, or a retired volume (a volume that it
   has left before). The newer data comes first.
 - The last resort is an empty volume.
+
+Each remedy has `data_until`, the time of the newest write that it keeps. That is ALL_DATA
+(infinity) if it loses nothing, and NO_DATA (minus infinity) if it keeps nothing. Its `way` is its
+kind. A remedy without `arguments` has no command, and only describes what a person can do.
 """
 
 from collections.abc import Iterator, Mapping
@@ -50,7 +54,8 @@ _KINDS_THAT_CHANGE_VOLUMES = (
     RemedyKind.RETURN,
     RemedyKind.RESTORE,
 )
-"""The kinds of remedies that the scheduler refuses during an adoption."""
+"""The kinds of remedies that the scheduler refuses during an adoption, in which it takes the
+instances over from dcos-commons or Marathon."""
 
 _POSITION_OF_KIND = {kind: position for position, kind in enumerate(RemedyKind)}
 """The preference among remedies that keep the same data. A lower position is preferred."""
@@ -74,7 +79,14 @@ class RemedyRanking:
         """Returns how many instances of a pod type have an intact copy of the data."""
 
     def remedies_for(self, name: str) -> tuple[Remedy, ...]:
-        """Return the remedies for the instance's fault. The first remedy keeps the most data."""
+        """Return the remedies for the instance's fault. The first remedy keeps the most data.
+
+        1. Begin with the repairs, which keep all data.
+        2. Add a way to finish a stuck removal, or to resume a paused recovery, or else the remedies
+           with other volumes.
+        3. During an adoption, change or drop the remedies that the scheduler would refuse.
+        4. Sort them.
+        """
         pod = self._view.pods[name]
         fault = self._fault_by_instance[name]
         remedies = repairs_for(self._view, pod, fault)
@@ -101,6 +113,9 @@ class RemedyRanking:
         In an adoption, Holdfast takes the instances over from dcos-commons or Marathon. Until the
         adoption is finished, each instance can be given back, so its volumes must not change. Only
         a forced replacement gives up a volume.
+
+        So a replacement gets `--force`. Other remedies that change volumes give way to "finish the
+        adoption" if that is possible now, and otherwise lose their command.
         """
         has_refused_remedy = any(remedy.way in _KINDS_THAT_CHANGE_VOLUMES for remedy in remedies)
         if has_refused_remedy and self._can_finish_adoption:
@@ -125,6 +140,7 @@ class RemedyRanking:
     def _skip_last_steps(self, pod: Pod) -> Remedy:
         """Return the remedy that removes an instance without the steps that hand its data over."""
         loss = "Data that only it has stays on its retired volume, and the service lacks it"
+        # On an unreachable agent, `pod replace` ends the removal. Otherwise the step is forced.
         if is_agent_unreachable(self._view, pod):
             text = f"Remove it without its last steps. {loss}"
             return self._replacement(pod, RemedyKind.SKIP, text, NO_DATA)
@@ -141,13 +157,18 @@ class RemedyRanking:
             return not pod.data_outlives_agent  # Any agent can attach a replicated volume.
         if fault in _FAULTS_OF_SERVER:
             # An instance that has never served on its volumes does not fail because of its data.
+            # `has_copy` means that it has been deployed, and is not being replaced or restored.
             has_served_on_volumes = has_copy(pod) and bool(pod.volume_ids)
             # A changed secret is a more likely cause than the data.
             return has_served_on_volumes and not self._changed_secrets.hints_for(pod)
         return fault in _FAULTS_OF_VOLUMES or fault is LastingFault.RESTORE_FAILS
 
     def _with_other_volumes(self, pod: Pod, fault: LastingFault) -> Iterator[Remedy]:
-        """Yield the remedies that give the instance other volumes or other data."""
+        """Yield the remedies that give the instance other volumes or other data.
+
+        The cases are: the restore itself fails; another fault has hit the instance during a
+        restore; the instance has no data of its own; or it has data that it must give up.
+        """
         peers = self._peers_of_type(pod.type)
         if fault is LastingFault.RESTORE_FAILS:
             yield from self._instead_of_restore(pod, peers)
@@ -172,7 +193,15 @@ class RemedyRanking:
     def _instead_of_own_data(
         self, pod: Pod, fault: LastingFault, peers: PeerCopies
     ) -> Iterator[Remedy]:
-        """Yield the remedies for an instance whose own data is lost, unreachable or suspect."""
+        """Yield the remedies for an instance whose own data is lost, unreachable or suspect.
+
+        What is offered depends on the other instances of the pod type, the peers:
+
+        1. They need a majority and have lost it: the manual steps of svc.yml, and older data.
+        2. Enough of them serve: an empty volume, which they refill.
+        3. Enough of them can serve again: wait for them.
+        4. Otherwise: an empty volume that may lose writes, and older data.
+        """
         # A server that never becomes ready may be in a long recovery of the only copy. So no remedy
         # that loses writes is offered for it.
         may_lose_writes = fault is not LastingFault.NEVER_READY
@@ -196,6 +225,11 @@ class RemedyRanking:
             yield from self._with_earlier_data(pod, peers)
 
     def _empty_volume_without_enough_peers(self, pod: Pod, peers: PeerCopies) -> Remedy:
+        """Return the remedy with an empty volume, if too few peers are left for a safe refill.
+
+        A survivor is a peer with an intact copy. That copy may lack the last writes, so the refill
+        ranks as keeping the data until now, and not as ALL_DATA.
+        """
         if peers.have_survivor:
             text = (
                 f"Give it an EMPTY volume, and let the others refill it. Only {peers.serving} of"
@@ -239,13 +273,15 @@ class RemedyRanking:
     ) -> Remedy:
         """Return a remedy that `holdfast pod replace` applies: the instance gets empty volumes."""
         view = self._view
-        # The longer confirmation is needed to give up writes, or to give up a replicated volume.
+        # The command needs `--confirm db-0`. If it gives up writes or a replicated volume, it needs
+        # `--confirm db-0:empty`.
         gives_up_data = data_until != ALL_DATA or pod.data_outlives_agent
         confirmation = f"{pod.name}:empty" if gives_up_data else pod.name
         if writers := unreachable_writers(view, pod.name, view.unreachable_agents):
             hosts = writer_hosts(writers)
             text = f"Turn {hosts} off, so that it cannot write to the external volumes. {text}"
-        # The scheduler asks this external check before each replacement, even of a failed instance.
+        # svc.yml can define a disruption check, by which the service can refuse a stop. The
+        # scheduler asks it before each replacement, even of a failed instance.
         if any(spec.type == pod.type and spec.disruption_check for spec in view.service.pods):
             text += " (with --force if its disruption check refuses)"
         return Remedy(kind, text, ("pod", "replace", pod.name), confirmation, data_until)

@@ -7,6 +7,9 @@ the table at its end connects them.
 
 `ranking.py` calls `repairs_for` with the view, a snapshot of the service. It then adds the remedies
 that give up volumes or lose writes.
+
+The first arguments of `Remedy` are its kind, its text, and the arguments of its command. The kinds
+WAIT and BY_HAND have no command.
 """
 
 from collections.abc import Callable, Iterator
@@ -40,12 +43,19 @@ def repairs_for(view: View, pod: Pod, fault: LastingFault) -> list[Remedy]:
 
 
 def _for_lost_agent(view: View, pod: Pod) -> Iterator[Remedy]:
+    """Yield the ways to start an instance with its data although its agent is lost.
+
+    1. Bring the agent back, unless an operator has marked it gone.
+    2. With replicated volumes, fail over. Nothing else is needed then.
+    3. With external volumes besides the local ones, confirm that the old task no longer writes.
+    4. If another host offers the instance's volumes, start the instance there.
+    """
     if not _is_agent_marked_gone(pod):
         kept = " with all its data" if pod.volume_ids else ""
         yield Remedy(
             RemedyKind.WAIT, f"Bring {_host(pod)} back, and {pod.name} restarts there{kept}"
         )
-    if pod.data_outlives_agent:
+    if pod.data_outlives_agent:  # Its volumes are replicated.
         yield from _failover(view, pod)
         return
     if pod.local_volumes and unreachable_writers(view, pod.name, view.unreachable_agents):
@@ -55,6 +65,8 @@ def _for_lost_agent(view: View, pod: Pod) -> Iterator[Remedy]:
     for duplicate in view.duplicates.values():
         has_its_volumes = duplicate.volumes and duplicate.may_replace_agent_of(pod)
         is_being_destroyed = duplicate.id in view.destroy_intents
+        # A duplicate is worth trying if nothing is known that keeps the instance from starting on
+        # it.
         if has_its_volumes and duplicate.is_worth_trying and not is_being_destroyed:
             text = (
                 f"If {duplicate.host_label} is {duplicate.recorded_host_label} under a new name"
@@ -92,6 +104,7 @@ def _for_second_writer(view: View, pod: Pod) -> Iterator[Remedy]:
 
 def _for_wrong_data(view: View, pod: Pod) -> Iterator[Remedy]:
     """Yield the ways to get the right data back when a volume has other or older data."""
+    # The executor checks a stamp in each volume's directory. `stamp.wrong` is what it has found.
     mismatches = (volume.stamp.wrong for volume in pod.wrong_volumes)
     if any(mismatch and mismatch.verdict == MOVED_AWAY for mismatch in mismatches):
         # The data was moved to another volume, and the scheduler's outdated records lack that move.
@@ -165,6 +178,7 @@ def _full_volumes(view: View, pod: Pod) -> Iterator[AnyVolume]:
     for volume in volumes_of(view, pod):
         measurement = view.evidence.volumes.get(volume.id)
         measured_shortages = measurement.shortages if measurement is not None else {}
+        # In that case, suspect each volume whose use is near its size.
         is_suspect = is_full_volume_unnamed and VolumeShortage.SIZE in measured_shortages
         if (
             volume.path in paths_in_failures
@@ -187,8 +201,9 @@ def _for_failing_update(view: View, pod: Pod) -> Iterator[Remedy]:
     yield Remedy(
         RemedyKind.BY_HAND, "Correct the definition or setting, and start that as an update"
     )
-    # The previous revision may be a failed attempt, too. A revision without its `recipe`, the
-    # stored inputs of the definition, cannot be restored.
+    # A revision is a numbered change of the definition. The previous one may be a failed attempt,
+    # too, so search for the definition that was last deployed completely. A rollback needs the
+    # revision's `recipe`, the stored inputs from which the definition was made.
     good_revisions = [
         revision
         for revision in view.revisions
