@@ -8,7 +8,10 @@ The scheduler learns about checks from two sources:
   else. A single result may be a glitch, so this module does the waiting for that source.
 
 The functions are pure: they take the previous state and the new input, and return the new state.
-`core/tasks/reports.py` calls them. All points in time are seconds since the epoch.
+`core/tasks/reports.py` calls them. They also track how fresh the results are, and the *warnings*
+that a check can print for operators without failing.
+
+All points in time are seconds since the epoch.
 """
 
 from collections.abc import Mapping
@@ -86,8 +89,8 @@ class CheckReport(NamedTuple):
     """A summary of the last report about a task's checks: how fresh their results are."""
 
     last_result_at: float
-    """When the check that is refused or overdue had its last result. If all checks deliver their
-    results on time, this is the time of the report."""
+    """Normally the time of the report. If the agent refuses to run a check, or a check's result is
+    late, this is when that check had its last result."""
     reported_at: float
     """When the report arrived."""
     expires: float
@@ -99,17 +102,28 @@ class CheckReport(NamedTuple):
 
 
 def summarize_report(states: Mapping[str, CheckState], now: float) -> CheckReport:
-    """Return how fresh the results in a report are. `states` is by kind of check, and not empty."""
+    """Return how fresh the results in a report are. `states` is by kind of check, and not empty.
+
+    In each state, the last result came `ago` seconds before the report, and the next one is `due`
+    in that many seconds. The first case that applies decides:
+
+    1. The agent refuses to run a check. The results expire immediately.
+    2. A result is late, so its `due` is negative. The later it is, the sooner the results expire.
+    3. All results are on time. They expire STALE_RESULT_SECONDS after the report.
+    """
     for state in states.values():
         if state.refusal:
-            return CheckReport(now - state.ago, now, now, state.refusal[:LONGEST_WARNINGS])
+            refusal = state.refusal[:LONGEST_WARNINGS]
+            return CheckReport(now - state.ago, now, now, refusal)
 
-    # `due` is the number of seconds until the next result, and is negative if that result is late.
     next_due = min(states.values(), key=lambda state: state.due)
     if next_due.due < 0:
+        # The results expire as if the last good report had come one report interval (EVERY_SECONDS)
+        # before the late result was due.
         expires = now + next_due.due + STALE_RESULT_SECONDS - EVERY_SECONDS
         return CheckReport(now - next_due.ago, now, expires)
 
+    # A line of `warnings` that begins with the prefix NOTE is only a note.
     notes = []
     for state in states.values():
         for line in state.warnings[:LONGEST_WARNINGS].splitlines():
@@ -129,7 +143,7 @@ def failing_after_report(
     """
     failing = {}
     for kind, state in states.items():
-        if state.failing_for is None:
+        if state.failing_for is None:  # the seconds for which the check has failed, if it fails
             continue
         since = now - state.failing_for
         if kind in previous and previous[kind].counts(now):
@@ -154,6 +168,7 @@ def warnings_after_report(
     warning_states = [state for state in states.values() if without_notes(state.warnings)]
     if not warning_states:
         return None
+    # `warning_for` is the number of seconds for which each run of the check has printed warnings.
     since = now - max(0.0, *(state.warning_for for state in warning_states))
     if previous is not None:
         since = min(previous.since, since)
@@ -174,12 +189,14 @@ def failing_after_status(
     `counts_at_once` is for an update that repeats an old result, as in a reconciliation.
     """
     if previous is not None and previous.ends <= now:
-        previous = None
+        previous = None  # that failure is over
     if passed:
         if previous is None or not previous.counts(now):
-            return None
+            return None  # a failure that did not count yet was a glitch
+        # A failure that counts ends only after the check has passed for a while.
         return previous._replace(ends=min(previous.ends, now + ENDS_AFTER_SECONDS))
     if previous is None:
         counts_from = now if counts_at_once else now + COUNTS_AFTER_SECONDS
         return FailingCheck(now, output, counts_from)
+    # The check still fails, or fails again before its failure was over.
     return previous._replace(output=output or previous.output, ends=inf)

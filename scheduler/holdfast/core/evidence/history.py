@@ -93,10 +93,11 @@ def growth_rate(points: Sequence[tuple[float, float]]) -> GrowthRate:
     `points` are pairs of time and amount, the oldest first.
     """
     recent = [point for point in points if point[0] >= points[-1][0] - TREND_SECONDS]
-    if len(recent) < _TREND_POINTS:  # an executor seldom measures a huge volume
+    if len(recent) < _TREND_POINTS:  # a huge volume is measured seldom, so use older points too
         recent = list(points[-_TREND_POINTS:])
     if len(recent) < _TREND_POINTS or recent[-1][0] - recent[0][0] < LEAST_TREND_SECONDS:
         return GrowthRate()
+    # Four evenly spaced points, from the first to the last, bound the three intervals.
     last_index = len(recent) - 1
     bounds = [recent[last_index * number // _TREND_INTERVALS] for number in range(_TREND_POINTS)]
     rates = sorted(

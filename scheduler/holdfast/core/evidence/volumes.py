@@ -3,9 +3,12 @@
 An executor sends a *report* about its volumes once a minute. It measures in two ways: a quick
 *probe* of the file system (free space, inodes, faults), and a *count* of the volume's files, which
 can take long. `core/tasks/reports.py` passes each report to `measurement_after_report`.
+The result of a probe is a `VolumeState`. The result of a count is a `VolumeUse`, with the MB that
+the files take (`used`), and the file system's size (`disk`) and free MB (`free`).
 
 A *shortage* begins at one threshold and ends at a lower one, so that a warning does not come and
-go. For example, a volume is short of its size from 90 % on, and until its use falls below 85 %.
+go. For example, a shortage begins when the files take 90 % of the volume's size, and ends below
+85 %. A shortage is also *predicted* if the space will soon be used up at the present growth rate.
 """
 
 from collections.abc import Iterator, Mapping
@@ -28,11 +31,13 @@ Such an executor sends nothing while it counts files and rests, and does not say
 """
 
 _OLD_EXECUTOR_PAUSES = 3
-"""Its measurement also stays valid for this many times the pause between its last two reports."""
+"""Such an executor's measurement also stays valid for this many times the pause between its last
+two reports, if that is longer."""
 
 _SAME_COUNT_SECONDS = EVERY_SECONDS / 4
-"""Two reports mean the same count if their times for it differ by less. The times are never equal,
-because they are relative to the report, and reports differ in how long they travel."""
+"""Two reports are about the same count of files if the times that they give for it differ by less
+than this. A report only says how long ago the count was, and reports differ in how long they
+travel. So the computed times are never exactly equal."""
 
 
 class ShortageThresholds(NamedTuple):
@@ -70,7 +75,8 @@ ENOUGH_INODES = 16
 """A full file system also counts as full until it has this many free inodes."""
 
 _SMALL_DISK_PARTS = 20
-"""On a very small file system, one part in this many takes the place of LEAST_MB and ENOUGH_MB."""
+"""LEAST_MB and ENOUGH_MB are limited to the file system's size divided by this number, so that a
+tiny file system does not always count as full."""
 
 FULL_WITHIN_SECONDS = 12 * 3600.0
 """A predicted shortage begins when the space will be used up within this time."""
@@ -137,7 +143,8 @@ class VolumeMeasurement:
     fault: FileSystemFault | None = None
     """The present fault of the file system, if any."""
     epoch: int = 0
-    """The epoch with which a replicated volume is mounted. A later attachment has a higher one."""
+    """For a replicated volume, which is an image in Ceph: the number of the launch that has
+    mounted it. A later launch has a higher number."""
     hangs_since: float | None = None
     """Since when a write to a replicated volume hangs; None if no write hangs."""
     is_empty: bool = False
@@ -174,6 +181,7 @@ def measurement_after_report(
         measurement = _with_times_and_flags(measurement, state, now)
         measurement = _with_file_system_state(measurement, state, now)
     else:
+        # An old executor reports right after each count, so all results are from now.
         pause = now - before.reported_at if before else 0.0
         measurement = replace(
             measurement,
@@ -230,7 +238,9 @@ def _with_times_and_flags(
 ) -> VolumeMeasurement:
     """Return the measurement with the fields that each report has.
 
-    A report gives times relative to itself, because the clocks of the machines may differ.
+    A report gives times in seconds relative to itself, because the clocks of the machines may
+    differ: `..._ago` is in the past, `..._for` has lasted so long, and `count_due` is the time
+    until the next count. `state.disk` is 0 if the file system has never answered a probe.
     """
     probed_at = now - state.probed_ago
     counted_at = measurement.counted_at

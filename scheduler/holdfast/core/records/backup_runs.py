@@ -8,8 +8,10 @@ instance. `core/backups/` writes both.
 With the option `member` in svc.yml, all instances have the same data, and one of them backs up for
 all. `member` is a shell command that says whether an instance is suitable for that.
 
+`runs_to_keep` says which runs' backups must survive when a backup task removes old backups.
+
 Times are in seconds since the epoch, and are 0 while their event has not happened. The names of the
-fields are stored keys. Release 0.3.0 safely ignores these records, so they require no feature.
+fields are stored keys. An earlier release of Holdfast may safely ignore these records.
 """
 
 from collections.abc import Mapping, Sequence
@@ -116,7 +118,7 @@ class InstanceResults:
     in_vain: Annotated[int, OMIT_EMPTY] = 0
     """How many times in a row the server was stopped for a backup that then failed."""
     rests_until: Annotated[float, OMIT_EMPTY] = 0.0
-    """The time before which the schedule does not stop the server again."""
+    """After such failures, the time before which the schedule does not stop the server again."""
 
     def of_run(self, number: int) -> BackupResult | None:
         """Return the instance's result in that run; None if this record has none."""
@@ -150,8 +152,8 @@ class BackupRun:
     """The run covers the instances whose index is below this number, unless `only` is set."""
     ended: float = 0.0
     rest: ResultCode | None = None
-    """The outcome for all instances that have no result of their own. It is None for as long as the
-    run gives turns."""
+    """The outcome for the rest of the instances, which have no result of their own. It is CANCELLED
+    after a cancellation, for example. It is None for as long as the run gives turns."""
     only: Annotated[str, OMIT_EMPTY] = ""
     """The name of the single instance that the run covers; "" for a run of all instances."""
     backup_id: Annotated[str, OMIT_EMPTY] = ""
@@ -206,12 +208,12 @@ def runs_to_keep(
 ) -> list[int]:
     """Return the numbers of the last complete run and of later runs that can still become complete.
 
-    A run is complete if all instances have made a backup in it. A try that was stopped does not
-    count, whatever it has stored. The latest run comes first. The caller asks for one instance,
-    which has `own_results`, so that the instance's backup task keeps the backups of these runs.
+    A run is complete if all its instances have made a backup in it. An instance's backup task must
+    keep the backups of the returned runs, so that all instances can be restored from the same run.
+    `own_results` belongs to that instance, and `other_results` to the other instances.
 
-    If the log no longer has a complete run, the last successful run of the instance that has been
-    failing for longest stands for it.
+    Example: run 7 is under way, one instance has failed in run 6, and run 5 is complete. The result
+    is [7, 5], with the latest run first.
     """
     run_numbers: list[int] = []
     for run in reversed(log.runs):
@@ -222,6 +224,8 @@ def runs_to_keep(
             return [*run_numbers, run.number]
         if all(code.is_open for code in codes_without_backup):
             run_numbers.append(run.number)
+    # The log has no complete run. Take each instance's last successful run, and keep the oldest of
+    # these runs in place of a complete one.
     last_good_runs = [results.good.run for results in (own_results, *other_results) if results.good]
     if last_good_runs:
         run_numbers.append(min(last_good_runs))

@@ -63,8 +63,7 @@ class BackupTurn:
 
 
 class RunId(NamedTuple):
-    """The parsed `Task.plan_run` of a backup task. `str` gives PLAN/NUMBER, or
-    PLAN/NUMBER.ATTEMPT."""
+    """The parsed `Task.plan_run` of a backup task: PLAN/NUMBER, or PLAN/NUMBER.ATTEMPT."""
 
     plan: str
     number: int
@@ -78,7 +77,7 @@ class RunId(NamedTuple):
 
     @staticmethod
     def of(task: Task) -> "RunId":
-        """Parse the task's `run`."""
+        """Parse the task's `plan_run`."""
         plan, _, number_and_attempt = task.plan_run.rpartition("/")
         number, _, attempt = number_and_attempt.partition(".")
         if plan in _CHECKS or not number.isdecimal():
@@ -102,10 +101,11 @@ def mode_of(pod: Pod, task: Task, backup: BackupSpec) -> Mode:
     plan = _plan_of(task.plan_run)
     if plan == backup_task(backup.name):  # the plan that makes backups is named like their task
         return Mode.BACK_UP
-    if plan == trial_plan(backup.name):
+    if plan == trial_plan(backup.name):  # the plan that tests backups, such as `verify-daily`
         return Mode.VERIFY
     if plan in _CHECKS:
         return _CHECKS[plan]
+    # No backup plan and no check has launched the task, so the instance's record decides.
     is_being_restored = pod.restore_source is not None
     return Mode.RESTORE if is_being_restored else Mode.BACK_UP
 

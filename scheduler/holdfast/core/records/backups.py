@@ -112,8 +112,9 @@ class BackupRecord:
     """When the newest remaining backup began, or 0 if none remains. An instance is listed only if
     its last good backup was deleted or lost."""
     renewed: Mapping[str, float] = field(default_factory=dict)
-    """When each instance last exchanged its volumes for others. No earlier backup has the data of
-    its present volumes. This is recorded only under the site policy's rule `max-backup-age`."""
+    """When each instance last got other volumes, for example in a replacement. No earlier backup
+    has the data of its present volumes. This is recorded only if the operator's policy file limits
+    the age of backups (`max-backup-age`)."""
 
     @property
     def last_existing_by_instance(self) -> dict[str, float]:

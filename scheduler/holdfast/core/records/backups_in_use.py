@@ -6,7 +6,11 @@ Therefore, while a restore needs a backup of a section, the launcher starts the 
 without both options, and `backups/give_way.py` ends the tasks that were launched earlier.
 
 All backups of the section are protected, because a restore that fails is repeated with another
-backup. The functions read the ledger, which has all records of one service in memory.
+backup. A test restore, which only proves that a backup works, protects backups too.
+
+The functions read the ledger, which has all records of one service in memory. A `BackupSource`
+names the backup that a restore needs. Its field `backup` is the name of the section. Its fields
+`service` and `instance` say who has made the backup, and are "" if that is the receiver itself.
 """
 
 from collections.abc import Iterator, Mapping
@@ -31,6 +35,7 @@ def needed_backups(ledger: Ledger) -> Iterator[tuple[str, BackupSource]]:
         is_backup_of_this_service = not source.service
         if is_backup_of_this_service:
             yield receiver, source
+    # Operators' restore commands that have no final reply yet.
     for restore in ledger.observed.restores.waiting.values():
         yield from restore.sources.items()
     yield from ledger.observed.restores.needed_by_other_services.items()
@@ -54,8 +59,10 @@ def why_removal_forbidden(ledger: Ledger, instance: str, backup: BackupSpec) -> 
     for receiver, source in needed_backups(ledger):
         if source.backup == backup.name:
             return f"the restore of {receiver} needs a backup"
-    for tester in _instances_with_test_restore(ledger, trial_plan(backup.name)):
-        # With `member`, one instance backs up for all, and its task removes the backups of all.
+    test_restore_plan = trial_plan(backup.name)
+    for tester in _instances_with_test_restore(ledger, test_restore_plan):
+        # A task normally removes only its own instance's backups. With the option `member`, one
+        # instance backs up for all, and its task removes the backups of all.
         if tester == instance or backup.member:
             return f"the test restore of {tester} needs a backup"
     return None
@@ -79,7 +86,8 @@ def suspended_removal_findings(ledger: Ledger, now: float) -> Iterator[BackupFin
 def _instances_with_test_restore(ledger: Ledger, plan: str) -> Iterator[str]:
     """Yield the instances that need a backup for `plan`, which is a plan of test restores.
 
-    These instances have their turn in the plan's run, or wait to test a backup that was chosen.
+    A run of the plan gives the instances a turn, one after the other. An instance needs a backup
+    while it has that turn. It also does while a run for it alone is to test one particular backup.
     """
     for instance, turn_by_plan in ledger.turns.items():
         if plan in turn_by_plan:
@@ -88,7 +96,7 @@ def _instances_with_test_restore(ledger: Ledger, plan: str) -> Iterator[str]:
         return
     for run in ledger.runs[plan].runs:
         if run.backup_id and not run.ended:
-            yield run.only
+            yield run.only  # the single instance that the run covers
 
 
 def may_remove_backups_of(ledger: Ledger, pod: Pod, section: str, maker: str) -> bool:
@@ -120,7 +128,7 @@ def instance_that_made(receiver: str, source: BackupSource) -> str:
     """Return the instance that has made the backup, for a pair that `needed_backups` yields."""
     if source.instance:
         return source.instance
-    # The maker has the receiver's name. That name may be followed by the receiver's service.
+    # The maker has the same instance name as the receiver, which is `db-0` or `db-0 of SERVICE`.
     return receiver.partition(" ")[0]
 
 

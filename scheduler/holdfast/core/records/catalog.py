@@ -68,7 +68,7 @@ class Backup:
 
     @property
     def manifest(self) -> Manifest | None:
-        """The backup's description of itself.
+        """The description that the backup task stores last, which makes the backup complete.
 
         It is None if the backup is incomplete, or was made by a release that wrote no manifests.
         """
@@ -162,9 +162,9 @@ class BackupListing:
     def ids_of_last_copies(self) -> frozenset[str]:
         """Return the short ids of the good backups whose data is in no later good backup.
 
-        Backups are compared in the same groups as for the option `keep` of svc.yml. A group has the
-        backups of one instance, for one section and in one repository. If one instance backs up for
-        all, the group has the backups of all instances of the pod type.
+        `retention.last_of_their_data` finds these backups within a group. A group has the backups
+        of one instance, for one section and in one repository. If all instances of a pod type have
+        the same data and one backs up for all (`for_all`), the group has the backups of them all.
         """
         groups: dict[tuple[str, str, str], list[Stored]] = {}
         for backup in self.backups:

@@ -4,8 +4,9 @@ Records use a cause to say why a task has ended or is being killed, why an insta
 or why an instance has left its volumes. A volume that its instance has left is "retired": it is
 kept until an operator destroys it.
 
-The core decides only by a cause's code and subject, so every text may be reworded. The values of
-the codes are stored. Never change or reuse a value. A new code needs a new format of the records.
+Some codes have a *subject*: the id or name that the cause is about, such as the id of a backup. The
+core decides only by a cause's code and subject, so every text may be reworded. The values of the
+codes are stored. Never change or reuse a value. A new code needs a new format of the records.
 """
 
 from collections.abc import Mapping
@@ -24,13 +25,13 @@ class CauseCode(StrEnum):
     DRAINED = "drained"
     """Mesos has ended the task to empty its agent (DRAIN_AGENT)."""
     VACANT = "vacant"
-    """The instance's reservation is unused, so the task cannot be running there."""
+    """Mesos offers the instance's entire reservation, so the task cannot be running there."""
     BACK_AS_ANOTHER = "back_as_another"
     """The task's agent is back with another agent id, and offers the instance's volumes."""
     BACKUP_MADE = "backup_made"
     """The task has made a backup. The subject is the id of the backup."""
 
-    # Task.stopping: why the scheduler kills a task.
+    # Task.stop_cause: why the scheduler kills a task.
     NEW_CONFIGURATION = "new_configuration"
     """The instance gets a new definition."""
     TASK_REMOVED = "task_removed"
@@ -58,9 +59,9 @@ class CauseCode(StrEnum):
     NEW_CERTIFICATE = "new_certificate"
     """The task restarts to get a new certificate."""
     MOVING = "moving"
-    """The instance moves to another agent with its data."""
+    """The instance moves: its data is copied to new volumes, the target, on another agent."""
 
-    # Pod.restart, and later Task.stopping: why an instance restarts as soon as it may stop.
+    # Pod.pending_restart, and later Task.stop_cause: why an instance must restart.
     VOLUME_GROWS = "volume_grows"
     """A volume must become larger. The subject is the path of the volume."""
     VOLUME_SHRINKS = "volume_shrinks"
@@ -82,7 +83,7 @@ class CauseCode(StrEnum):
     FROM_BACKUP = "from_backup"
     """The instance got new volumes for a restore. The subject is the id of the backup."""
     ALL_RETURNED = "all_returned"
-    """All instances of the pod type have returned to their previous volumes together."""
+    """All instances of the pod type have returned to their previous volumes, to undo a restore."""
     NEVER_STARTED = "never_started"
     """The launch or the creation that the reservation or volume was made for did not happen."""
     UNINSTALLED = "uninstalled"
@@ -95,7 +96,7 @@ class CauseCode(StrEnum):
     HALF_COPY = "half_copy"
     """The volumes were the target of a move that did not finish."""
     FAILED_OVER = "failed_over"
-    """The instance has started on another agent with its replicated volumes. This code is also the
+    """The instance has started on another agent with its volumes in Ceph. This code is also the
     message of the tasks that remained on the previous agent."""
 
     # RestoreTestResult.fault: why a test restore has failed.
@@ -104,7 +105,7 @@ class CauseCode(StrEnum):
 
     # Never stored. It is only passed to a service's own check of whether an instance may stop.
     OPERATOR_COMMAND = "operator_command"
-    """An operator's command or a drill wants to stop the instance."""
+    """An operator's command or a failure drill wants to stop the instance."""
 
 
 REPLACEMENT_CODES = (CauseCode.OPERATOR_REPLACE, CauseCode.POLICY_REPLACE, CauseCode.MARKED_GONE)
@@ -121,7 +122,7 @@ RESIZE_CODES = (CauseCode.VOLUME_GROWS, CauseCode.VOLUME_SHRINKS)
 """The codes of a restart that changes the size of a volume."""
 
 MOVE_CODES = (CauseCode.MOVING, CauseCode.MOVED, CauseCode.HALF_COPY)
-"""The codes of moves. Only a release that knows the feature `moves` may read a record with one."""
+"""The codes of moves. A release of Holdfast without moves must not read a record with one."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -58,7 +58,7 @@ class InstanceChanges:
         self._report_followers.append(names)
 
     def on_report_changed(self, name: str) -> None:
-        """Register that a report has changed `Observed.evidence` for the instance."""
+        """Register that an executor's report has changed what is known about the instance."""
         for names in self._report_followers:
             names[name] = None
 

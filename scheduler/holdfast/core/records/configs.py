@@ -6,6 +6,7 @@ restart, and whether a task must run again.
 
 Each task has a goal: a server must be running and ready, and a ONCE or FINISH task must have
 finished. `Task.goal_reached_under` is the config id under which the task last reached its goal.
+The deploy plan is the plan that installs and updates the service.
 """
 
 from collections.abc import Mapping
@@ -31,7 +32,7 @@ class Configs(dict[str, ServiceSpec]):
     def __init__(self, configs: Mapping[str, ServiceSpec]) -> None:
         super().__init__(configs)
         self._requested_sizes: Mapping[str, SizeRequest] = {}
-        """The sizes that were requested for volumes beyond svc.yml, by `size_key`."""
+        """The sizes to which volumes were resized without a change of svc.yml. See `sizes.py`."""
         self._comparisons: dict[tuple[str, str, str, str | None], bool] = {}
         """Cached results, by pod type, wanted config id, other config id and task name."""
         self._identities: dict[tuple[str, str], str] = {}
@@ -40,7 +41,8 @@ class Configs(dict[str, ServiceSpec]):
     def set_requested_sizes(self, sizes: Mapping[str, SizeRequest]) -> None:
         """From now on, count a volume as at least as large as was requested for its pod type.
 
-        So no instance restarts when svc.yml only catches up with the size that the volumes have.
+        Example: svc.yml says 10 GB, and an operator has resized the volumes to 20 GB by a command.
+        If svc.yml then changes to 20 GB, both versions compare as equal, and no instance restarts.
         """
         self._requested_sizes = sizes
         self._comparisons = {}
@@ -103,11 +105,14 @@ class Configs(dict[str, ServiceSpec]):
         spec = self._pod_spec(config_id, pod.type)
         if spec is None:
             return {}
+        # With this aim, a goal counts if it was reached under an equivalent definition.
         aim = StepAim(self.comparison_with(pod.type, config_id))
         is_done_by_task = {}
         for name in planned_tasks(self[config_id], pod.type, pod.index):
             task_spec = spec.task(name)
             has_reached_goal = is_done(task_spec, pod.task(name), aim)
+            # A task may also count as done without a launch, for example if it would initialize a
+            # volume that already has data.
             is_done_by_task[name] = has_reached_goal or is_done_without_launch(task_spec, pod, aim)
         return is_done_by_task
 
@@ -142,7 +147,7 @@ def _are_equivalent(wanted: PodSpec | None, other: PodSpec | None, task_name: st
     if other is None:
         # The other definition is unknown. In doubt, a task that has finished does not run again,
         # because it would run over its own work.
-        return task_name is not None and wanted.ends(task_name)
+        return task_name is not None and wanted.ends(task_name)  # a ONCE or FINISH task
     if task_name is None:
         return not pod_changed(other, wanted)
     return not task_changed(other, wanted, task_name)

@@ -23,12 +23,13 @@ class DrillSite:
     has_successor: bool = False
     """Whether a standby scheduler waits, or something restarts this scheduler when it exits."""
     told: frozenset[str] = frozenset()
-    """The names of the services whose failures are sent to a route of the option `--notify`."""
+    """The names of the services about whose failures operators are notified. Notifications go to
+    routes, such as a webhook, which the scheduler's option `--notify` configures."""
     after: float = 0.0
-    """The seconds after which a route is notified of a failure, outside a drill."""
+    """For how many seconds a failure must last before a route is notified, outside a drill."""
     troubles: tuple[str, ...] = ()
-    """The problems of the process itself, such as a failing route. Each has the code and the
-    headline of the problem."""
+    """The problems of the process itself, such as a failing route. Each is a text with the
+    code and the headline of the problem."""
 
 
 DEFAULT_DRILL_SITE = DrillSite()

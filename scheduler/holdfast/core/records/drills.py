@@ -5,6 +5,10 @@ client, writes consecutive numbers to the service. The drill then undoes the fau
 service to recover, and reads the numbers back. `core/drills/` runs the drill and updates this
 record, so that another scheduler can continue the drill after a takeover.
 
+The drill also checks that the scheduler shows the fault as a *condition*, which is a problem listed
+for operators, and that it notifies a *receiver*, such as a webhook. `open_failures` finds the
+failed runs that operators must still look at.
+
 Times are in seconds since the epoch. A time is None while its event has not happened. The names of
 all fields are stored keys.
 """
@@ -257,7 +261,8 @@ class DrillRun:
     before: tuple[FailuresBeforeDrill, ...] = ()
     """The failures that the targets' tasks had before the fault."""
     lost: tuple[WriteRange, ...] | None = None
-    """The first ranges of acknowledged writes that were lost; None until the probe has read."""
+    """The acknowledged writes that were lost, cut off after the first ranges. It is None until the
+    probe has read its writes back."""
     lost_count: int = 0
     """The number of all lost writes, also of those that `lost` does not list."""
     findings: tuple[DrillFinding, ...] = ()
@@ -322,8 +327,9 @@ def open_failures(runs: Sequence[DrillRun]) -> list[DrillRun]:
     """Return the failed runs that still need an operator's attention, at most one for each drill.
 
     `runs` has the oldest run first. A failure is closed when an operator dismisses it, or when a
-    later run of the same drill passes. A run with lost or unreadable writes is an exception,
-    because a later run may have passed by luck. Only another such run takes its place.
+    later run of the same drill passes. But a failure with lost or unreadable writes stays open
+    after a run that passes, because that run may have been lucky. Only a later run that also lacks
+    writes replaces it in the result.
     """
     failure_by_drill: dict[str, DrillRun] = {}
     for run in runs:

@@ -10,6 +10,9 @@ Many keys are written only if they have a value, and are read with a default, be
 earlier releases lack them. A record that an earlier release would misread lists the features that
 it needs under the key `REQUIRES`. A release that lacks such a feature refuses to open the records.
 
+Some keys differ from their fields: "reached" stores `goal_reached_under`, for example. The classes
+in `pods.py`, `task_records.py` and `reservations.py` explain each field.
+
 Each `..._from_json` raises KeyError, TypeError or ValueError if the record is damaged.
 """
 
@@ -62,7 +65,8 @@ MOVES_FEATURE = "moves"
 """The feature of records that mention a move of an instance to another agent."""
 
 LABELS_FEATURE = "reservation-labels"
-"""The feature of records with a reservation that may have the label keys of release 0.17.0."""
+"""The feature of records whose reservation may have a new label key. Release 0.17.0 changed the key
+of the Mesos label with a reservation's id, so earlier releases would not find the reservation."""
 
 
 # -- paths in ZooKeeper ---------------------------------------------------------------------------
@@ -88,6 +92,7 @@ def _optional_cause_from_json(data: Json | None) -> Cause | None:
 
 
 def _certified_to_json(certified: TaskCertificates) -> dict[str, Any]:
+    """Return the JSON of the expiry and the signer of a task's TLS certificates."""
     return {"ends": certified.ends, "signer": certified.signer}
 
 
@@ -266,6 +271,7 @@ def reservation_from_json(data: Json) -> Reservation:
 
 
 def _instance_adoption_to_json(state: InstanceAdoption) -> dict[str, Any]:
+    """Return the JSON of an instance's state while it is taken over from an old scheduler."""
     return {
         "name": state.name,
         "resources": list(state.resources),
@@ -370,6 +376,7 @@ def _required_features(pod: Pod, retired_for: Cause = NO_MESSAGE) -> list[str]:
     features = []
     if retired_for.code in MOVE_CODES or _mentions_move(pod):
         features.append(MOVES_FEATURE)
+    # Only an instance with replicated volumes, which are images in Ceph, can have failed over.
     if pod.replicated_volume_ids or any(
         task.message.code is CauseCode.FAILED_OVER for task in pod.tasks
     ):

@@ -2,7 +2,9 @@
 
 Each encrypted volume has its own key, which is identified by the volume's id. The key is either
 derived from a secret that svc.yml names, or made by the scheduler. The scheduler keeps the keys
-that it has made in ZooKeeper, and copies them to second places such as `--volume-keys-dir`.
+that it has made in ZooKeeper. So that they survive a loss of ZooKeeper, it copies them to *second
+places*, such as the directory `--volume-keys-dir`. An executor hands the key to the kernel, which
+encrypts the volume's directory. A *clone*, a volume made from a snapshot, shares its origin's key.
 
 The core never has a key itself. `Encryption` is stored in the volume's record. `Keys` is not
 stored: the scheduler's process reports it to the core, and the recordings in `tests/records/`
@@ -40,13 +42,13 @@ class Encryption:
     identifier: Annotated[str, OMIT_EMPTY] = ""
     """The kernel's name of the key that an executor has found on the volume's directory."""
     proven: Annotated[float | None, OMIT_NONE] = None
-    """Since when an executor has proven the encryption, in seconds since the epoch. It is None
-    without a proof, and after an executor has found that the proof no longer holds."""
+    """Since when an executor has confirmed that the directory is encrypted, in seconds since the
+    epoch. It is None before that, and after an executor has found that this is no longer so."""
     fault: Annotated[str, OMIT_EMPTY] = ""
     """The code of the cause for which an executor has refused the last launch; "" if none did."""
     from_start: Annotated[bool, OMIT_EMPTY] = False
-    """Whether a new volume was part of its reservation from the start, so that each launch on the
-    reservation has needed the volume."""
+    """Whether the volume is new, and each launch on its reservation has needed it. No task starts
+    before such a volume is encrypted. So if that fails, the instance has no data on the agent."""
     origin: Annotated[str, OMIT_EMPTY] = ""
     """For a clone: the id of the volume that the key was made for. Otherwise ""."""
 
@@ -115,7 +117,8 @@ class Keys:
     unread: str = ""
     """Why the contents of one of the `places` are not known; "" if all were read."""
     changed: Mapping[str, str] = field(default_factory=dict)
-    """Why a secret must give no new key, by its path. It may still open an existing volume."""
+    """By the path of a secret, why no new volume may get its key from it: the secret's value has
+    changed since existing volumes got their keys. It is "" for a secret that has not changed."""
 
     def why_no_new_key(self, secret: str) -> str:
         """Return why a new volume cannot get a key; "" if it can.

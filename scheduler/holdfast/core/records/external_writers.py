@@ -11,6 +11,13 @@ A writer can be the instance itself on an unreachable agent. It can be a *retire
 instance leaves on its old agent when it is replaced. And it can be another instance, if an update
 of svc.yml gives that instance's volume to this one. A *definition* is one version of svc.yml, and
 the *target*, `records.service`, is the definition that the service should run.
+
+Holdfast normally appends the instance's index to a volume's name. A volume that is *named in full*
+gets no index, so an update can give it to any instance. Of the tasks here, a `dead` one has ended,
+and an `uncertain` one may still run on an unreachable agent. `Task.mount_state` says whether the
+container of a task that has ended may still have the volumes mounted.
+
+`possible_writers` is the main function. `blocked_start_message` explains its result to operators.
 """
 
 from collections.abc import Container, Iterable, Iterator, Sequence
@@ -99,6 +106,13 @@ def possible_writers(
 
     `config_id` is the definition that the instance starts with. Without it, both the target and
     the instance's last definition count. `away` has the ids of the agents that are unreachable.
+
+    Three kinds of records can be writers:
+
+    1. Another instance counts if it may write to a volume that this instance takes over.
+    2. The instance's own retired record counts if it is unreachable, or if its tasks have ended and
+       their container may still exist. It no longer counts once the instance was launched again.
+    3. The instance's present record counts only if it is unreachable.
     """
     if not has_external_volumes(records):
         return []
@@ -112,18 +126,20 @@ def possible_writers(
         is_other_instance = pod.name != name
         volumes_by_task = {task.id: unfenced_volumes(records, pod, task) for task in pod.tasks}
         if is_other_instance:
+            # Case 1: only the volumes that pass from the other instance to this one are at risk.
             for task in pod.tasks:
                 taken_over = _volumes_taken_over(
                     records, name, definitions, own_launches, pod, task
                 )
                 volumes_by_task[task.id] = volumes_by_task[task.id] & taken_over
         elif retired is not None and _has_successor(retired, own_launches):
-            continue  # this writer was already ruled out when the successor was launched
+            continue  # case 2: this writer was already ruled out before the later launch
         writer = _as_writer(pod, retired, volumes_by_task, away)
         if writer is None:
             continue
-        # The instance's own tasks on a reachable agent are stopped in the normal way before a new
-        # launch. They count only if their container may outlast them on an agent that it has left.
+        # Cases 2 and 3: the instance's own tasks on a reachable agent do not count, because they
+        # are stopped in the normal way before a new launch. But on an agent that the instance has
+        # left, their container may keep the volume mounted after they have ended.
         awaits_old_container = retired is not None and writer.mount is not None
         if writer.unreachable or is_other_instance or awaits_old_container:
             writers.append(writer)
@@ -140,10 +156,12 @@ def unreachable_writers(
 def instances_blocked_by_writers(
     records: InstanceRecords,
 ) -> Iterator[tuple[str, list[PossibleWriter]]]:
-    """Yield each instance of the target that is down and has unreachable writers, with them."""
+    """Yield (name, writers) for each instance of the target that is down, and whose start waits
+    for an operator to confirm that these writers have stopped."""
     if not has_external_volumes(records):
         return
-    # Only an index with a doubtful task can be blocked, so the other instances are not examined.
+    # To save time, only those indexes are examined at which some record has a task that is
+    # unreachable, or whose container may still exist.
     all_pods = (
         *records.pods.values(),
         *(retired.former_record for retired in records.retired.values()),
@@ -154,6 +172,7 @@ def instances_blocked_by_writers(
         if any(task.uncertain or task.mount_state for task in pod.tasks)
     }
     if indexes and _has_full_names(records):
+        # A volume that is named in full can block an instance with any index.
         indexes = set(range(max(spec.count for spec in records.service.pods)))
     for spec in records.service.pods:
         names = [f"{spec.type}-{index}" for index in sorted(indexes) if index < spec.count]
@@ -179,9 +198,9 @@ def _start_definitions(
 def _candidates(records: InstanceRecords, name: str) -> list[_Candidate]:
     """Return the present and retired records that could have a volume of the instance `name`.
 
-    Holdfast normally appends the instance's index to a volume's name. Such names are equal at
-    different indexes only for volumes that are meant to be shared. So only records with the same
-    index count, unless a volume is named in full.
+    A volume's name normally ends with the instance's index. Instances with different indexes then
+    have the same volume only if it is meant to be shared. So only records with the same index
+    count, unless a volume is named in full.
     """
     _, index = type_and_index(name)
     candidates = []
@@ -225,7 +244,10 @@ def _volumes_taken_over(
     other_pod: Pod,
     other_task: Task,
 ) -> set[str]:
-    """Return the volumes of the instance `name` that a task of another instance must have left.
+    """Return the volumes that `other_task` must have released before the instance `name` starts.
+
+    These are all volumes of `name`, with two exceptions. The caller checks which of them the other
+    task really mounts.
 
     `definitions` are those that `name` may start with, and `own_launches` are its tasks on record.
     """
@@ -233,14 +255,15 @@ def _volumes_taken_over(
     volumes: set[str] = set()
     for definition in definitions:
         volumes.update(_volumes_of(definition, pod_type, index))
-    # A volume that one definition gives to both instances is shared on purpose.
+    # Exception 1: a volume that one definition gives to both instances is shared on purpose.
     for definition in (*definitions, records.configs[other_task.config_id]):
         counts = {spec.type: spec.count for spec in definition.pods}
         if index < counts.get(pod_type, 0) and other_pod.index < counts.get(other_pod.type, 0):
             own_volumes = _volumes_of(definition, pod_type, index)
             other_volumes = _volumes_of(definition, other_pod.type, other_pod.index)
             volumes -= own_volumes.keys() & other_volumes.keys()
-    # A volume that `name` was launched with after the other task is already taken over.
+    # Exception 2: if `name` was launched with a volume later than the other task, then it has
+    # already taken that volume over.
     for launch in own_launches:
         if launch.launched_at > other_task.launched_at:
             volumes -= _volumes_of(records.configs[launch.config_id], pod_type, index).keys()
@@ -295,18 +318,21 @@ def _worst_mount(tasks: Sequence[Task]) -> MountState | None:
 def unfenced_volumes(records: InstanceRecords, pod: Pod, task: Task) -> set[str]:
     """Return the external volumes that the task may still write to, whoever else mounts them.
 
-    A volume counts as fenced if svc.yml said so while the task was reachable, and the target does
-    not say otherwise.
+    A volume is left out as fenced if both of the following hold:
+
+    - svc.yml declared it as fenced at the task's launch, or later while the task was reachable.
+      `Task.fenced` lists the volumes of the second kind.
+    - The target does not have the volume without that declaration.
     """
+    # An operator has confirmed the task's end, or the task and its container are known to be gone.
     if task.confirmed_stopped or (task.dead and not _may_be_mounted(pod, task)):
         return set()
     mounted = _volumes_of(records.configs[task.config_id], pod.type, pod.index)
     if not mounted:
         return set()
     # A volume that is named in full may have another index in the target.
-    scan_all_indexes = any(volume.fenced for volume in mounted.values()) and _has_full_names(
-        records
-    )
+    has_fenced_volume = any(volume.fenced for volume in mounted.values())
+    scan_all_indexes = has_fenced_volume and _has_full_names(records)
     unfenced_in_target = _unfenced_in_target(records.service, pod.index, scan_all_indexes)
     unfenced = set()
     for name, volume in mounted.items():
@@ -362,13 +388,15 @@ def after_live_status(records: InstanceRecords, pod: Pod, task_id: str) -> Pod:
         at_launch = mounted.get(name)
         if at_launch is None or at_launch.fenced or not in_target.fenced:
             continue
+        # The declaration covers the running task only if the task mounts the volume the same way.
         if at_launch.driver_options == in_target.driver_options:
             newly_fenced.append(name)
     pod = pod.with_task(replace(task, fenced=tuple(newly_fenced), confirmed_stopped=False))
     if task.state is not TaskState.RUNNING:
         return pod
-    # The running task now stands for the container, so tasks that have ended in that container no
-    # longer wait for an unmount. A container that could not be destroyed stays on record.
+    # All tasks of the instance share one container. The running task already counts as a writer for
+    # that container, so the tasks that have ended need not be tracked until an unmount. The state
+    # FAILED stays, because it means a container that the agent could not destroy.
     tasks = tuple(
         other if other.mount_state is MountState.FAILED else replace(other, mount_state=None)
         for other in pod.tasks
@@ -415,11 +443,11 @@ def _confirming_command(
 
     pod = records.pods.get(name)
     reservation = pod.reservation if pod is not None else None
-    if reservation is None:
+    if reservation is None:  # the instance has no agent on which it could restart
         return command("replace")
     if not any(writer.is_current(name) for writer in writers):  # it can start where it is
         return command("restart")
-    if not reservation.volumes:
+    if not reservation.volumes:  # a replacement loses no persistent volume
         return command("replace")
     return (
         f"{command('replace')}, which starts it elsewhere with EMPTY persistent volumes; or, to"

@@ -60,7 +60,8 @@ class LastFailure:
     first: float
     """When the first failure of the series happened, in seconds since the epoch."""
     full_volumes: Annotated[tuple[str, ...], OMIT_EMPTY] = ()
-    """With the kind DISK_FULL, the paths of the full volumes. Otherwise see `damaged_volumes`."""
+    """With the kind DISK_FULL, the paths of the full volumes. With any other kind, the paths of the
+    volumes that are damaged. `damaged_volumes` reads those."""
     backup_failure_code: Annotated[int, Field(alias="trouble"), OMIT_EMPTY] = 0
     """For the task of a backup: its exit code, which says why the backup failed. Otherwise 0."""
 
@@ -68,7 +69,7 @@ class LastFailure:
     def damaged_volumes(self) -> tuple[str, ...]:
         """The paths of the volumes whose file system the executor has found damaged.
 
-        They are stored in `full_volumes`, because format 7 of the records has no other key.
+        They are stored in `full_volumes`, so that the stored record needs no additional key.
         """
         return () if self.kind is FailureKind.DISK_FULL else self.full_volumes
 

@@ -2,7 +2,7 @@
 
 Holdfast's executor is a Python program. A scheduler may offer "runtimes", which are archives with a
 Python interpreter, for agents that have none. The executor's command then runs a start script,
-which is fetched too.
+named `SCRIPT`, which is fetched too. The first URI in the command is always the executor itself.
 """
 
 from holdfast.core.records.pods import Pod

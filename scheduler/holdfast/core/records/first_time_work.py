@@ -4,13 +4,19 @@ First-time work prepares new volumes, and could destroy existing data. It consis
 end by themselves (the goals ONCE and FINISH, such as a task that formats the volume), the hooks
 `create` and `replace` of svc.yml, and a restore from a backup.
 
-Such work needs proof that the volumes are new: a record that has followed every launch on them.
-Without that proof the work counts as done. The proof is missing, for example, when an instance
+Such work only runs if the instance's record shows every launch on the volumes, and so proves that
+the work is still open. Otherwise the work counts as done. That is so, for example, when an instance
 returns to old volumes, or when the records were restored from an old copy.
 
-The functions change these fields of an instance's record. `hook` is the hook that must still run.
-`replaced` describes a replacement or restore that is under way. `spared` has the tasks that count
-as done without a launch, each with the id of the definition under which it counts as done.
+The functions change these fields of an instance's record, the `Pod`:
+
+- `pending_hook` is the hook that must still run.
+- `predecessor` is set while a replacement or a restore is under way. For a restore,
+  `restore_source` reads from it which backup is restored.
+- `tasks_counted_as_done` has the tasks that count as done without a launch. Each name maps to a
+  config id, which names the version of svc.yml under which the task counts as done.
+- `deployed_config_id` is None until the deploy plan, which installs the service, has completed the
+  instance.
 """
 
 from collections.abc import Mapping
@@ -26,8 +32,9 @@ from holdfast.core.records.step_status import planned_tasks
 def for_start_on_data(ledger: Ledger, pod: Pod, retirement: VolumeRetirement | None = None) -> Pod:
     """Return the record with which an instance starts on volumes that have data.
 
-    All first-time work counts as done, unless `retirement` proves otherwise. That is the record
-    from the time when the instance left these volumes, and it may show work that was still open.
+    All first-time work counts as done, unless `retirement` proves otherwise. A `retirement` was
+    stored when the instance left these volumes. It has the tasks that were `done` by then (None if
+    that is not known), and the `hook` that was still open.
     """
     if retirement is not None and retirement.done is not None:
         done = retirement.done
@@ -39,10 +46,11 @@ def for_start_on_data(ledger: Ledger, pod: Pod, retirement: VolumeRetirement | N
     open_tasks = _first_time_tasks(ledger, pod).keys() - pod.tasks_counted_as_done.keys()
     if not open_tasks:
         return pod
+    # Each step is a tuple of the names of the tasks that the deploy plan launches together.
     deploy_steps = ledger.service.steps_in(ledger.service.deploy.name, pod.type, pod.index)
     if deploy_steps and open_tasks.issuperset(deploy_steps[0]):
-        # The first step is still open. Only the deploy plan prepares the volumes before it starts
-        # the server, so the instance must count as not deployed.
+        # The first step is still open, so the volumes were never prepared. Recovery would just
+        # start the server of a deployed instance. So the instance must count as not deployed.
         return replace(pod, deployed_config_id=None)
     return pod
 
@@ -50,8 +58,9 @@ def for_start_on_data(ledger: Ledger, pod: Pod, retirement: VolumeRetirement | N
 def skip_first_time_work_if_used(ledger: Ledger, pod: Pod) -> Pod:
     """Return the record without first-time work, if its local volumes are used but it has no tasks.
 
-    Such a record has not followed the launches on its volumes. Any other record, and a record that
-    is being restored from a backup, is returned unchanged.
+    `reservation.used` says that a task may have run on the volumes. A record without tasks cannot
+    say which work was done there. Any other record is returned unchanged, and so is the record of
+    an instance that is being restored from a backup.
     """
     if pod.tasks or pod.restore_source:
         return pod
@@ -62,11 +71,11 @@ def skip_first_time_work_if_used(ledger: Ledger, pod: Pod) -> Pod:
 
 
 def tasks_skipped_by_restore(ledger: Ledger, pod: Pod) -> dict[str, str]:
-    """Return the value of `Pod.tasks_counted_as_done` for an instance that is about to be restored
-    from a backup.
+    """Return `tasks_counted_as_done` for an instance that is about to be restored from a backup.
 
-    These tasks must not run on the backup's data, even if the instance has not run them yet. Only a
-    task that an update has added since the instance was deployed still runs.
+    An instance that awaits its first start skips all its first-time tasks, because they must not
+    run on the backup's data. A deployed instance skips only those that it has done, so a task that
+    an update has added since then still runs.
     """
     is_being_replaced = pod.predecessor is not None and pod.restore_source is None
     awaits_first_start = pod.deployed_config_id is None or is_being_replaced
@@ -80,16 +89,18 @@ def without_first_time_work(ledger: Ledger, pod: Pod) -> Pod:
     The result equals `pod` if no such work is open, or if the instance keeps no data.
     """
     keeps_data = any(spec.type == pod.type and spec.keeps_data for spec in ledger.service.pods)
+    # `holds_anything` says that the instance has a reservation, or a volume in Ceph.
     if not keeps_data or not pod.holds_anything:
         return pod
     done = {**pod.tasks_counted_as_done, **ledger.configs.finished_tasks(pod)}
     awaits_first_start = pod.deployed_config_id is None or pod.predecessor is not None
     open_tasks = {}
     for name, config_id in _first_time_tasks(ledger, pod).items():
-        # In a deployed instance, only a task that was already launched is counted as done.
+        # In a deployed instance, a task that was never launched was added by an update. It is meant
+        # for existing data, so it still runs.
         if name not in done and (awaits_first_start or pod.task(name)):
             open_tasks[name] = config_id
-    if open_tasks or is_half_restored(pod):
+    if open_tasks or is_half_restored(pod):  # an unfinished restore is first-time work too
         return _with_done(pod, open_tasks)
     return replace(pod, pending_hook=None)
 
@@ -106,7 +117,7 @@ def protect_outdated_instance(ledger: Ledger, name: str) -> str:
     if protected == pod:
         return ""
     if pod.reservation is not None and pod.reservation.volumes:
-        # The volumes count as existing and as used, so that they are never created again.
+        # `after_launch` records that the volumes exist, so that they are never created again.
         reservation = replace(pod.reservation.after_launch(), used=True)
         protected = replace(protected, reservation=reservation)
     ledger.put_pod(protected)
@@ -118,8 +129,7 @@ def protect_outdated_instance(ledger: Ledger, name: str) -> str:
 
 
 def _first_time_tasks(ledger: Ledger, pod: Pod) -> dict[str, str]:
-    """Return the tasks that prepare the instance's volumes, in the form of
-    `Pod.tasks_counted_as_done`.
+    """Return the tasks that prepare the instance's volumes, as `tasks_counted_as_done` has them.
 
     These are the ONCE and FINISH tasks of the deploy plan, and during a replacement also those of
     the plan `replace`. Each name maps to the id of the service's present definition.
@@ -138,7 +148,9 @@ def _first_time_tasks(ledger: Ledger, pod: Pod) -> dict[str, str]:
 def _with_done(pod: Pod, done: Mapping[str, str]) -> Pod:
     """Return the record with the `done` tasks counted as done, and no hook or replacement open.
 
-    A task that may still run keeps its record, and is not repeated, however it ends.
+    One of these tasks may have a launch on record that has not reached its goal. If that launch may
+    still run, it is marked as having reached its goal, so that it is not repeated however it ends.
+    If the launch has ended, it is dropped from the record.
     """
     tasks = []
     for task in pod.tasks:
@@ -147,8 +159,7 @@ def _with_done(pod: Pod, done: Mapping[str, str]) -> Pod:
             tasks.append(task)
         elif not task.dead:
             tasks.append(replace(task, goal_reached_under=task.config_id))
-        # An unfinished task that has ended loses its record, and `spared` stands for it.
-    spared = {**done, **pod.tasks_counted_as_done}
+    all_done = {**done, **pod.tasks_counted_as_done}
     return replace(
-        pod, tasks=tuple(tasks), pending_hook=None, predecessor=None, tasks_counted_as_done=spared
+        pod, tasks=tuple(tasks), pending_hook=None, predecessor=None, tasks_counted_as_done=all_done
     )

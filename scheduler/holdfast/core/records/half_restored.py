@@ -2,8 +2,13 @@
 
 A restore fills an instance's new volumes from a backup. Until the restore task has finished, the
 volumes are "half restored", and no server may start on them. This must also be known if the records
-in ZooKeeper are lost. So the same JSON text names the backup in three more places: in a mark on the
-volume, in a Mesos label of the volume's disk, and in a label of the restore task.
+in ZooKeeper are lost. So the same JSON text names the backup in three more places: in a mark that
+is kept on the volume itself, in a Mesos label of the volume's disk, and in a label of the restore
+task.
+
+The JSON has the fields of a `BackupSource`: the section under `backups` in svc.yml, the backup's
+id, the service and the instance that have made it, the point in time to return to, and `for_all`,
+which says whether the other instances get their data from the restored one.
 """
 
 import json
@@ -20,8 +25,8 @@ RESTORE_LABEL = "holdfast_restore"
 created for. It stays on the disk after the restore has ended."""
 
 REPLACES_LABEL = "holdfast_replaces"
-"""The key of a second label on such a disk. Its value has the id of one previous volume of each
-instance that has left its data for the restore, separated by commas."""
+"""The key of a second label on such a disk. A restore makes instances leave their previous volumes.
+The value has one id of such a volume for each of these instances, separated by commas."""
 
 UNKNOWN_BACKUP = BackupSource("", "")
 """The `Pod.restore_source` of an instance whose volume is marked as half restored, but names no
@@ -39,9 +44,8 @@ def is_half_restored(pod: Pod) -> bool:
     if pod.restore_task is None:
         return False
     task = pod.task(pod.restore_task)
-    return (
-        task is None or task.goal_reached_under is None
-    )  # `reached` is set when the task finishes
+    # `goal_reached_under` is set when the task finishes.
+    return task is None or task.goal_reached_under is None
 
 
 def source_to_text(source: BackupSource, service: str, instance: str) -> str:
@@ -60,6 +64,7 @@ def source_to_text(source: BackupSource, service: str, instance: str) -> str:
 def source_from_text(text: str, service: str, instance: str) -> BackupSource | None:
     """Read the JSON that `source_to_text` writes. Return None for any other text.
 
+    `service` and `instance` name the instance that is restored. The result has "" in their place.
     Tasks can write marks on their volumes, so the text is not trusted, and each value is checked.
     """
     try:

@@ -9,8 +9,11 @@ index is not stored. It covers three kinds of records:
 - moves, by the name of the moving instance. A move reserves a target on another agent, and runs
   transfer tasks that copy the volumes there.
 
-A dictionary whose values are None is a set that keeps the order of insertion. The updates run for
-each status update, so they do as little work as possible.
+The index also counts where the instances of each pod type are, for placement constraints.
+
+A *resource id* is the id in the label of a Mesos reservation. A task is *live* if it runs or is
+about to, as far as the scheduler knows. A dictionary whose values are None is a set that keeps the
+order of insertion. The updates run for each status update, so they do as little work as possible.
 """
 
 import itertools
@@ -139,8 +142,9 @@ class LedgerIndex:
         self.retired_count_by_role: Counter[str | None] = Counter()
         """By pre-reserved role, the number of retired reservations."""
         self.superseded_retired: dict[str, dict[str, None]] = defaultdict(dict)
-        """By pod type, the retired reservations that still have a live task, and that were left
-        when all instances of the type returned to their previous volumes together."""
+        """By pod type, the ids of the retired reservations that still have a live task, and whose
+        data is superseded: an operator has undone a restore from a backup, so that all instances of
+        the type have returned to their previous volumes."""
         self._retired_by_agent: dict[str, dict[str, None]] = {}
         """By agent id, the ids of the retired reservations on the agent."""
         self._retired_by_instance: dict[str, dict[str, int]] = {}
@@ -152,7 +156,8 @@ class LedgerIndex:
         self.move_by_target_resource: dict[str, str] = {}
         """By resource id, the name of the instance whose move has reserved the resource."""
         self.move_count_by_named_host: Counter[str] = Counter()
-        """By hostname, the number of moves for which an operator has named that host."""
+        """By hostname, the number of moves for which an operator has named that host (`Move.to`).
+        The key "" counts the moves whose host the scheduler chooses."""
         self.move_by_transfer_task: dict[str, str] = {}
         """By the id of a transfer task, the name of the instance whose volumes the task copies."""
 
@@ -234,6 +239,7 @@ class LedgerIndex:
         """Index a retired reservation. An older record with its id must have been removed."""
         reservation = retired.reservation
         number = self._sequence_numbers.setdefault(retired.id, next(self._next_sequence_number))
+        # `retired.pod` is the name of the instance, and `former_record` its record when it left.
         self._retired_by_instance.setdefault(retired.pod, {})[retired.id] = number
         self.task_owners.update((task.id, retired.id) for task in retired.tasks)
         self.retired_by_resource.update(
@@ -251,7 +257,8 @@ class LedgerIndex:
     def remove_retired(self, retired: Retired, permanently: bool = False) -> None:
         """Remove a retired reservation from the tables.
 
-        Unless it is removed `permanently`, it keeps its sequence number for its next record.
+        A record is updated by removing it and adding it again. So it keeps its sequence number,
+        unless it is removed `permanently`.
         """
         reservation = retired.reservation
         _remove_if_owned(self.task_owners, (task.id for task in retired.tasks), retired.id)
@@ -260,9 +267,8 @@ class LedgerIndex:
             del self._live_retired[retired.id]
             self._peers[retired.former_record.type].remove(retired.id)
             self.superseded_retired[retired.former_record.type].pop(retired.id, None)
-        self.retired_count_by_role -= Counter(
-            [reservation.pre_reserved_role]
-        )  # this drops a count of 0
+        # The subtraction of a Counter also removes a key whose count becomes 0.
+        self.retired_count_by_role -= Counter([reservation.pre_reserved_role])
         _remove_from_group(self._retired_by_agent, reservation.agent_id, retired.id)
         _remove_from_group(self._retired_by_instance, retired.pod, retired.id)
         if permanently:
@@ -276,7 +282,7 @@ class LedgerIndex:
             self.move_by_target_resource.update(
                 (resource_id, move.pod) for resource_id in move.target.resource_ids
             )
-            if move.wants_target:  # the move still wants its target
+            if move.wants_target:  # the instance is still going to switch to the target
                 self._peers[type_of(move.pod)].add(_move_target_owner(move.pod), move.target)
 
     def remove_move(self, move: Move) -> None:
@@ -318,7 +324,7 @@ class LedgerIndex:
         return tuple(self._retired_by_instance.get(name, ()))
 
     def peers_of(self, name: str, pod_type: str) -> PeerLocations:
-        """Return the locations that count when an instance of the pod type is placed.
+        """Return the locations that count when the instance `name` of the pod type is placed.
 
         These are the reservations of the other instances, the targets of their moves, and their
         retired reservations that have a live task.

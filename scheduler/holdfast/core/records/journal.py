@@ -43,7 +43,8 @@ class JournalEntry:
     by: str
     """The operator who sent the command."""
     what: str
-    """The command: its verb, target, phase and step, and the names of its parameters."""
+    """The command as text: its verb, what it applies to (such as an instance, or a plan with its
+    phase and step), and the names of its parameters."""
     status: int
     """The outcome, as a value of `STORED_STATUS`."""
     text: str

@@ -6,7 +6,11 @@ svc.yml may ask for another kind or class. An existing instance still keeps its 
 operator converts them with a move. So the instance must be launched and compared with a definition
 that describes its present volumes.
 
-`replicas` is always the snapshot of the service's replicated volumes.
+Example: svc.yml changes `data` from local to replicated, and `db-0` still has its local volume.
+Then `with_present_volume_kind` returns the new definition, but with `data` as a local volume.
+
+In all functions, `replicas` has the records of the service's replicated volumes. `spec.volumes` and
+`reservation.volumes` have only local volumes.
 """
 
 from dataclasses import replace
@@ -35,7 +39,8 @@ def storage_classes_of(pod: Pod, replicas: Replicas) -> dict[str, str]:
     storage_by_path = {volume.path: volume.storage for volume in recorded}
     if len(recorded) == len(pod.replicated_volume_ids):
         return storage_by_path
-    # A volume has no record, as just after `--rebuild`. The last launch still shows its class.
+    # A volume has no record, for example just after lost records were rebuilt from Mesos. The
+    # ExecutorInfo of the last launch still shows its class.
     return {**_storages_of_last_executor(pod), **storage_by_path}
 
 
@@ -69,7 +74,9 @@ def with_present_volume_kind(spec: PodSpec, pod: Pod | None, replicas: Replicas)
     if not pod.replicated_volume_ids:
         return _with_local_volumes_of(spec, pod)
     storage_by_path = storage_classes_of(pod, replicas)
-    # Local volumes in `spec` become replicated. A path that the instance lacks gets this class.
+    # The instance has replicated volumes, so local volumes in `spec` become replicated. Each gets
+    # the class that the instance has at that path. A new path gets the instance's first class by
+    # name.
     default_storage = min(storage_by_path.values(), default="")
     spec = as_replicated(spec, default_storage)
     volumes = tuple(
@@ -88,19 +95,22 @@ def _with_local_volumes_of(spec: PodSpec, pod: Pod) -> PodSpec:
 def spec_for_instance(ledger: Ledger, spec: PodSpec, name: str) -> PodSpec:
     """Return the definition with which the instance `name` really starts under `spec`.
 
-    It has the instance's kind of volumes, and the sizes that were requested beyond svc.yml.
-    `ledger` has the service's records.
+    It has the instance's kind of volumes, and the sizes to which the volumes were resized without a
+    change of svc.yml. `ledger` has the service's records, and the target: the version of svc.yml
+    that the service should run.
     """
     pod = ledger.pods.get(name)
     if pod is not None and spec.volumes and _awaits_conversion_to_replicated(ledger, pod):
-        # `spec` is an older definition with local volumes. The target definition is modelled on
-        # the instance's volumes, so `spec` must be too. Otherwise the two would seem to differ.
+        # The target asks for replicated volumes, so `spec` is an older definition. For the target,
+        # this function describes the local volumes as the instance really has them. It does the
+        # same for `spec`, so that the two results do not differ only in that description.
         spec = _with_local_volumes_of(spec, pod)
     return ledger.with_requested_sizes(with_present_volume_kind(spec, pod, ledger.replicas), name)
 
 
 def _awaits_conversion_to_replicated(ledger: Ledger, pod: Pod) -> bool:
     """Return whether the instance has local volumes, while the target asks for replicated ones."""
+    # `storages` is empty if the scheduler observes no storage class for this service.
     if not ledger.replicas.storages or not has_local_volumes(pod):
         return False
     return any(spec.type == pod.type and spec.replicated_volumes for spec in ledger.service.pods)

@@ -33,7 +33,8 @@ class UpdateOrder:
     """
 
     about: str = ""
-    """The config id of the definition that the update leads to. For others the record is void."""
+    """The id of the version of svc.yml that the update leads to. An update to any other version
+    ignores this record."""
     last: tuple[str, ...] = ()
     """The names of the instances, in the order in which they are updated."""
 

@@ -12,6 +12,10 @@ Terms:
 - A *retired* reservation is one that its instance has left, for example in a replacement. Its
   volumes are kept until an operator destroys them.
 - A *replicated* volume is an image in Ceph. A *move* copies an instance's data to another agent.
+- A *surplus* instance has a record, but is not wanted. It waits to be decommissioned.
+
+The ledger also carries a few values that are not stored, but that many parts of the core share. The
+last two sections of the class only answer questions.
 """
 
 from collections import defaultdict
@@ -123,9 +127,10 @@ class Ledger(LedgerBase):
         self.replicated = ReplicatedRecords(self._write, self.changes.mark_changed)
         """The records of the replicated volumes."""
         self.sizes: dict[str, SizeRequest] = {}
-        """The minimum sizes that were requested for volumes beyond svc.yml, by `size_key`."""
+        """The sizes to which volumes are resized without a change of svc.yml. A key is like
+        `db-0/data` for one instance, or `db/data` for all instances of a pod type."""
         self.update_order = UpdateOrder()
-        """The instances that an update restarts last, which are the service's leaders."""
+        """The instances that an update restarts last, because they accept the service's writes."""
         self.moves: dict[str, Move] = {}
         """The last move of each instance, by instance name."""
         self.cordons: dict[str, Cordon] = {}
@@ -137,13 +142,14 @@ class Ledger(LedgerBase):
         self.framework = framework
         """The present and the previous Mesos framework ids."""
         self.policy = WITHOUT_POLICY
-        """The site's policy, which limits what services may do."""
+        """The operator's policy file, whose rules (`policy.site`) limit what services may do."""
         self.data_classes: Mapping[str, str] = {}
-        """The policy's data class of each service, by the service's name without outer slashes."""
+        """The data class of each service, which selects the policy's rules for the service's data.
+        The key is the service's name without outer slashes."""
         self.keys = Keys()
         """The state of the keys of encrypted volumes."""
         self.key_effects: list[KeyEffect] = []
-        """The effects of this step that make or destroy such keys."""
+        """The requests to make or destroy such keys, from the present step of the core."""
 
         # Derived from the records, and updated with each change.
         self.index = LedgerIndex()
@@ -169,12 +175,15 @@ class Ledger(LedgerBase):
         self.observed = Observed(has_subscribed=framework.current is not None)
         """The facts that only this scheduler process knows."""
         self.announced: Mapping[str, Mapping[str, str]] = {}
-        """The operations that are under way without a record: a description by the operation's
-        name, and then by instance name. `instances/activity.py` sets and reads it."""
+        """The long operations on instances that no record shows, but that other work must respect.
+        It has a description by the operation's name, and then by instance name.
+        `instances/activity.py` sets and reads it."""
 
-        # Not stored. An update makes a new core for this ledger, which decides these again.
+        # Not stored. After a change of the target, a new `Core` object continues with this ledger,
+        # and decides these again.
         self.turns: dict[str, dict[str, BackupTurn]] = {}
-        """The next work of each instance's backup tasks, by instance name and then by plan name."""
+        """The turns, by instance name and then by plan name. A turn is a backup plan's request to
+        launch an instance's backup task once."""
         self.plan_holds: dict[str, str] = {}
         """By plan name, why the plan's run must wait. See `set_plan_hold`."""
         self.repairing_plans: frozenset[str] = frozenset()
@@ -201,6 +210,8 @@ class Ledger(LedgerBase):
             self.replicated.retire(
                 previous, pod.replicated_volume_ids, retire_reason, finished_tasks
             )
+        # Retired volumes may be marked as having copies in the pod type's other instances. If this
+        # change may lose data, as a replacement may, those marks can no longer be trusted.
         if may_lose_writes(retire_reason):
             forget_peer_copies(self, pod.type)
         executor = pack_executor(pod.executor)  # the same ExecutorInfo, in less memory
@@ -214,7 +225,7 @@ class Ledger(LedgerBase):
         pod = self.pods.pop(name)
         if pod.replicated_volume_ids:
             self.replicated.retire(pod, (), retire_reason, self.configs.finished_tasks(pod))
-        if may_lose_writes(retire_reason):
+        if may_lose_writes(retire_reason):  # as in `put_pod`
             forget_peer_copies(self, pod.type)
         self.index.remove_pod(pod)
         self.kinds.mark_changed(name)
@@ -239,6 +250,7 @@ class Ledger(LedgerBase):
         self.pods[name] = pod
         self.index.add_pod(pod, previous)
         self.kinds.mark_changed(name)
+        # A reservation is `confirmed` once it is known to exist on the agent.
         is_placed = pod.reservation is not None and pod.reservation.confirmed
         self.addresses[pod.type].put(pod, self.address_of(pod) if is_placed else None)
         self.changes.on_record_put(name)
@@ -253,8 +265,9 @@ class Ledger(LedgerBase):
         retired = self.retired.pop(retired_id)
         for volume in retired.reservation.volumes:
             self.observed.forget_volume(volume.id)
-            # The stamp proves a volume's identity and age. If the volume is not being destroyed,
-            # its instance may be returning to it, and then needs the stamp.
+            # A stamp is an id and a counter on a volume, by which an executor notices a wrong or
+            # older directory. If the volume is not being destroyed, its instance may be returning
+            # to it, and then the last known stamp is still needed.
             if volume.id in self.destroy_intents:
                 self.observed.forget_stamp(volume.id)
         task_ids = [task.id for task in retired.tasks if not task.dead]
@@ -290,9 +303,10 @@ class Ledger(LedgerBase):
     def load_moves(self, stored: Iterable[Move]) -> None:
         """Add the moves that are already stored. Call `load_pods` first.
 
-        The records may be an old copy, and a move may have finished since. Its target would then
-        have the newest data. So a move with a target is in doubt, until a status update of one of
-        its witness tasks shows that the record is current. See `move_doubt.py`.
+        `move.target` is the reservation that a move copies to. The records may be an old copy, and
+        the move may have finished since. That reservation would then have the newest data. So the
+        move is in doubt until a status update of a *witness* shows that the record is current. A
+        witness is a task that would have ended if the move had finished. See `move_doubt.py`.
         """
         for move in stored:
             self._set_move(move)
@@ -300,7 +314,7 @@ class Ledger(LedgerBase):
                 continue
             if move.witnesses is not None:  # the previous scheduler already had this doubt
                 self.observed.doubted_moves[move.pod] = frozenset(move.witnesses)
-            elif not move.disposable:
+            elif not move.disposable:  # a disposable target is known to have no valid data
                 self.observed.doubted_moves[move.pod] = self._witness_task_ids(move)
 
     def _witness_task_ids(self, move: Move) -> frozenset[str]:
@@ -450,8 +464,13 @@ class Ledger(LedgerBase):
     def set_plan_hold(self, plan: str, why: str | None, may_repair: bool = False) -> None:
         """Limit where a plan's run may launch tasks.
 
-        With a reason in `why`, the run launches nothing. With "", it launches only in instances
-        that are ready. None removes the limit. If the run `may_repair` the service, it launches
+        This is for the custom plans of svc.yml. `why` has three forms:
+
+        - a reason for operators: the run launches nothing;
+        - "": the run launches only in instances that are ready;
+        - None: the run has no limit.
+
+        `may_repair` says that the run may be what repairs a failing instance. The run then launches
         despite the limit in each instance that has the target definition.
         """
         previous_why = self.plan_holds.pop(plan, None)
@@ -478,7 +497,7 @@ class Ledger(LedgerBase):
     def turn_of(self, name: str, task_name: str) -> BackupTurn | None:
         """Return the next work of a backup task of the instance; None if the task has no turn.
 
-        A check, which changes no data, comes before other work.
+        A turn that only checks whether a backup or restore could succeed comes before other turns.
         """
         turns = [turn for turn in self.turns.get(name, {}).values() if turn.task == task_name]
         for turn in turns:
@@ -487,7 +506,7 @@ class Ledger(LedgerBase):
         return turns[0] if turns else None
 
     def reset_for_new_core(self) -> None:
-        """Drop the followers and the unstored decisions of a core, before a new core continues."""
+        """Drop a core's subscriptions to `changes` and its unstored decisions, for a new core."""
         self.changes.forget_followers()
         self.turns = {}
         self.plan_holds = {}
@@ -507,12 +526,16 @@ class Ledger(LedgerBase):
 
     @property
     def sentinel_task_id(self) -> str:
-        """The id of a made-up task, whose status ends a reconciliation. See `unrecorded.py`."""
+        """The id of a made-up task that the scheduler reconciles after all others.
+
+        The master answers in order, so this task's status shows that the reconciliation is over.
+        """
         return f"{self.task_prefix}{self.observed.unrecorded.sentinel_name}"
 
     @property
     def updated_last(self) -> tuple[str, ...]:
         """The instances that the update to the target restarts last, in that order."""
+        # `about` is the config id for which the order was stored.
         return self.update_order.last if self.update_order.about == self.target_id else ()
 
     @property
@@ -602,11 +625,13 @@ class Ledger(LedgerBase):
         if pod is None or not pod.tasks or may_update:
             return self.target_id
         launched_id = pod.launched_with
-        # A later definition may have needed no restart. Then the instance counts as running it.
+        # A later definition may not differ for this pod type, so that the instance needed no
+        # restart. Then the instance counts as running that later definition.
         for later_id in (self.target_id, self.deployed_config_id):
-            if later_id is not None and self.configs.comparison_with(pod.type, later_id)(
-                launched_id
-            ):
+            if later_id is None:
+                continue
+            is_equivalent = self.configs.comparison_with(pod.type, later_id)
+            if is_equivalent(launched_id):
                 return later_id
         return launched_id
 
@@ -636,7 +661,8 @@ class Ledger(LedgerBase):
         if pod.reservation is None:
             return None
         if not pod.tasks or self.spec_of(pod).uses_host_ports:
-            # During an adoption, the tasks of the old scheduler may have their own address.
+            # `old_tasks` are those of dcos-commons or Marathon during an adoption, and are empty
+            # otherwise. They may have their own address.
             return next((task.ip for task in pod.old_tasks if task.ip), pod.reservation.ip)
         return next((task.ip for task in pod.tasks if task.ip and not task.dead), None)
 

@@ -77,7 +77,7 @@ class LedgerBase:
         self.paused: dict[str, frozenset[str]] = {}
         """The names of the tasks that an operator has paused, by instance name."""
         self.switchovers: tuple[Switchover, ...] = ()
-        """The latest planned changes of the service's leader, the oldest first."""
+        """The latest planned changes of the instance that accepts writes, the oldest first."""
         self.evacuations: dict[str, Evacuation] = {}
         """The hosts from which an operator moves all instances away, by hostname."""
         self.windows: dict[str, MaintenanceWindow] = {}
@@ -91,17 +91,18 @@ class LedgerBase:
         self.trigger_records: Map[str, TriggerRecord] = Map()
         """The state of each plan that starts automatically, by plan name."""
         self.replacement_history = ReplacementHistory()
-        """The recent automatic replacements of instances, and the last disaster."""
+        """The recent automatic replacements of instances, and the last loss of many at once."""
         self.journal = Journal()
         """The operators' latest commands."""
         self.files: dict[str, str] = {}
         """The contents of the small files that operators have stored, by file name."""
         self.scheduler_starts: dict[str, SchedulerStart] = {}
-        """The last start of each scheduler that may update the service by starting, by its name."""
+        """The svc.yml that each scheduler was last started with, by the scheduler's name. If that
+        scheduler starts with another svc.yml, this may update the service."""
         self.uninstalling: Uninstalling | None = None
         """The progress of the uninstall; None if the service is not being uninstalled."""
         self.held_reservations: dict[str, HeldReservation] = {}
-        """The reservations that the uninstall must release, by the id of their retired record."""
+        """The reservations that the uninstall must release, by `HeldReservation.id`."""
 
     # -- the queue of writes ----------------------------------------------------------------------
 

@@ -6,6 +6,9 @@ start without that record could lose data.
 
 A definition is one version of svc.yml, stored under a config id. The target is the definition that
 the service should run.
+
+The module also has functions that read single records or folders without a ledger. And a standby
+scheduler can decode the instances in advance, with `predecode_record`.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -125,6 +128,7 @@ def open_ledger(
     _protect_used_volumes(ledger)
     if stored.get(TARGET_PATH) is None:
         ledger.store_target()
+    # Delete the definitions that nothing uses, and the pauses of instances that no longer exist.
     ledger.drop_unused_configs(ledger.pods.values())
     ledger.drop_orphaned_pauses()
     return ledger
@@ -147,6 +151,7 @@ def _ledger_with_definitions(
 
     deployed_record = stored.get(DEPLOYED_PATH)
     ledger.deployed_config_id = deployed_record["config"] if deployed_record else None
+    # `updating` is False during the first installation, and True for each later target.
     if target_record is None:
         ledger.updating = deployed_record is not None
     else:
@@ -155,7 +160,11 @@ def _ledger_with_definitions(
 
 
 def _load_records(ledger: Ledger, stored: Stored) -> None:
-    """Put all other records into the ledger, without queueing writes."""
+    """Put all other records into the ledger, without queueing writes.
+
+    `ledger.py` and `ledger_base.py` explain each attribute. The instances are loaded before the
+    moves, because loading a move reads the tasks of its instance.
+    """
 
     def read_all(folder: str, decode: Callable[[Record], T]) -> Iterable[T]:
         return read_folder(stored, folder, decode).values()
@@ -212,8 +221,8 @@ def _load_records(ledger: Ledger, stored: Stored) -> None:
 def _protect_used_volumes(ledger: Ledger) -> None:
     """Keep initialization tasks and hooks from running on volumes that may already hold data.
 
-    Releases before 0.17.0 stored instances that have used volumes but no tasks, and that still owe
-    this first-time work.
+    Releases before 0.17.0 could store an instance that has used volumes, but no record of its
+    tasks. Its initialization would seem to be still open, so it is marked as done here.
     """
     pods_without_tasks = [pod for pod in ledger.pods.values() if not pod.tasks]
     for pod in pods_without_tasks:
@@ -225,7 +234,8 @@ def _protect_used_volumes(ledger: Ledger) -> None:
 def stored_target(stored: Stored) -> ServiceSpec | None:
     """Return the target definition in the records; None if they have none. Raises BadRecord."""
     target_id = stored.get(TARGET_PATH, {}).get("id")
-    # With the full path as the prefix, the record itself has the empty name.
+    # `read_folder` removes the prefix from each path. Here the prefix is the record's entire path,
+    # so the record has the key "".
     return read_folder(stored, f"configs/{target_id}", from_json).get("")
 
 

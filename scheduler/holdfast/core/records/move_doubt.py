@@ -5,8 +5,10 @@ instance on the target. Suppose that ZooKeeper is restored from a copy which was
 move. The records then say that the data is on the source, but the target has the newest data.
 
 A new scheduler cannot know whether its records are such a copy. So it doubts each unfinished move
-that has a target, until a status update of a task proves the record current. During the doubt the
-target is kept, and the instance does not start on the source.
+that has a target, and lists it in `ledger.observed.doubted_moves`. The doubt ends when a status
+update shows that the move has not finished, for example because the instance's old task still runs.
+During the doubt the target is kept, and the instance does not start on the source. No start is
+blocked while the service is being uninstalled.
 """
 
 from holdfast.core.records.ledger import Ledger
@@ -37,6 +39,7 @@ def _has_source_volumes(pod: Pod, move: Move) -> bool:
     """Return whether the instance would start on the volumes that the move copies from."""
     if pod.reservation is not None and pod.reservation.resource_id == move.source:
         return True
-    # The move may convert volumes in Ceph to another storage. Such volumes are still the source
-    # when the instance has another reservation, as after a failover to another agent.
+    # `move.storage` is set if the move converts the volumes, for example to another Ceph pool.
+    # Replicated volumes are images in Ceph, and follow the instance to any agent. So they are still
+    # the move's source even if the instance has got another reservation.
     return bool(pod.replicated_volume_ids and move.storage)

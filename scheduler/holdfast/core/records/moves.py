@@ -6,6 +6,9 @@ the tasks prove that both sides are equal, and the instance switches to the targ
 replicated volumes, which are images in Ceph, needs no copy. An evacuation moves all instances off
 one host. `core/moves/` does this work.
 
+A move can also *convert* volumes: it then copies them from local disks to Ceph, from Ceph to local
+disks, or to another storage class, which is another Ceph pool.
+
 Times are in seconds since the epoch. The names of the fields are stored keys.
 """
 
@@ -36,7 +39,7 @@ EVACUATIONS_FOLDER = "evacuations/"
 """The folder of the `Evacuation` records. Each record is named after its host."""
 
 MOVE_LABEL = "move"
-"""The key of a transfer task's label that names the instance. Such a task has no label `pod`."""
+"""The key of a transfer task's label that names the instance. Normal tasks use the key `pod`."""
 
 TRANSFER_PREFIX = "move."
 """The beginning of the name of a transfer task, such as `move.db-0-sender`. If the task has its own
@@ -112,8 +115,8 @@ class TransferSession:
     sender: TransferTask | None = None
     """None until the sender is launched."""
     executor: str | None = None
-    """The id of the instance's last executor when the sender was launched. Equal digests prove
-    nothing about the data that a later executor has written."""
+    """The id of the instance's last executor when the sender was launched. If the instance has had
+    another executor since, it may have written new data, which the digests do not cover."""
     over: bool = False
     """Whether the session is finished or abandoned. Its remaining tasks are then killed."""
 
@@ -149,8 +152,8 @@ class Move:
     limit: int = 0
     """The highest speed of the copy, in bytes per second; 0 for no limit."""
     max_pause: float = DEFAULT_MAX_PAUSE
-    """The seconds after its stop at which the instance starts on the source again, if the move has
-    not switched by then."""
+    """For how many seconds the instance may stay stopped. If the move has not switched by then, the
+    instance starts on the source again."""
     evacuates: bool = False
     """Whether the move is part of an evacuation. It then waits for a target without a limit."""
     avoid: tuple[str, ...] = ()
@@ -164,8 +167,9 @@ class Move:
     """Whether the target is known to hold only an unfinished copy. Only then are its volumes
     destroyed when the target is given up."""
     witnesses: tuple[str, ...] | None = None
-    """The stored copy of the move's entry in `Observed.doubted_moves`: the ids of the tasks whose
-    status would prove that this record is current. It is None if the record is not in doubt."""
+    """None, unless a new scheduler doubts this record: ZooKeeper may have been restored from a
+    copy, and the move may have finished since. Then this has the ids of the tasks whose status
+    would prove that the record is current. See `move_doubt.py`."""
     sent: bool = False
     """Whether a receiver has accepted this target, and data for it."""
     session: TransferSession | None = None
@@ -177,9 +181,9 @@ class Move:
     offline: bool = False
     """Whether the instance was already down when the move entered the phase STOPPED."""
     stopped_at: float | None = None
-    """When the instance's pause began."""
+    """When the instance was stopped for the move, which began its pause; None before that."""
     paused: float | None = None
-    """How many seconds the pause took."""
+    """How many seconds the pause took; None until it is over."""
     size: int | None = None
     """The number of bytes that were proven equal on both sides."""
     message: str = ""
@@ -259,6 +263,7 @@ def _required_features(move: Move) -> list[str]:
         features.append(REPLICATED_FEATURE)
     if move.target is not None and move.target.is_encrypted:
         features.append(encryption.ENCRYPTION_FEATURE)
+    # Release 0.17.0 changed the key of a reservation label. Earlier releases do not know the key.
     if move.target is not None and move.target.may_have_new_key:
         features.append(LABELS_FEATURE)
     return features

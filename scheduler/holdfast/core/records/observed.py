@@ -40,8 +40,9 @@ class Observed:
         """The newest generation of each volume, by volume id. It changes every minute, so it is
         only stored with the next write of the volume's instance."""
         self.reported_generations: dict[str, Generation] = {}
-        """The newest generation in an executor's report, by volume id. Unlike a status update, a
-        report is never repeated. So if later reports stay older, the volume was set back."""
+        """The newest generation in an executor's report, by volume id. Mesos may repeat an old
+        status update, but never an old report. So if later reports keep showing an older
+        generation, the volume was set back."""
         self.older_reports_since: dict[str, float] = {}
         """Since when the reports have had such an older generation, by volume id."""
         self.restores = Restores()

@@ -3,6 +3,8 @@
 A plan, such as `deploy`, has phases, and each phase has steps that start the tasks of one instance.
 The scheduler derives plans anew from its records. Only the operators' overrides are stored: pauses,
 steps that were declared complete, released canaries, and the current run of a custom plan.
+A custom plan is one that svc.yml defines, and that is started on request. Each start after its
+completion begins a new numbered *run*.
 
 Each command is a pure function from the present overrides to the next ones. A `phase` or `step` of
 None means that the command names none, and so applies to the entire plan or phase. The outcome is
@@ -54,8 +56,8 @@ class PlanOverrides:
     canaries: Mapping[str, Canary] = field(default_factory=dict)
     """The canaries of each phase that has a canary strategy, by phase name."""
     about: str = ""
-    """The definition or the run to which `forced` and `canaries` belong. For any other definition
-    or run they are void."""
+    """Identifies the version of svc.yml, or the run, for which `forced` and `canaries` were set.
+    They do not apply to any other version or run."""
     run: int = 0
     """The number of the current run of a custom plan; 0 before its first run."""
     parameters: Mapping[str, str] = field(default_factory=dict, repr=False)
@@ -66,16 +68,16 @@ class PlanOverrides:
     started: float = 0.0
     """When the run was started, in seconds since the epoch."""
     rebuilt: Annotated[bool, OMIT_EMPTY] = False
-    """Whether lost records were rebuilt, so that the operators' pauses are lost too. The option
-    `--rebuild` sets this for the plan `recovery`, and `plan resume` clears it."""
+    """Whether the records in ZooKeeper were lost, and rebuilt from Mesos with `--rebuild`. The
+    operators' pauses are then lost too, so automatic work that can cost data waits. The rebuild
+    sets this for the plan `recovery`. `plan continue`, also named `plan resume`, clears it."""
     rebuilt_counts: Annotated[Mapping[str, int], OMIT_EMPTY] = field(default_factory=dict)
-    """The number of instances of each pod type at that rebuild. The counts are kept until the
-    storages of replicated volumes have listed their volumes."""
+    """The number of instances of each pod type at that rebuild. The counts help to judge the
+    volumes that are found in Ceph afterwards, and are dropped once Ceph has listed all volumes."""
 
     @property
     def run_id(self) -> str:
-        """The value of `Task.plan_run` in the tasks that the current run of a custom plan
-        launches."""
+        """The name of the current run, which the run's tasks have in `Task.plan_run`."""
         return f"{self.plan}/{self.run}"
 
     @property

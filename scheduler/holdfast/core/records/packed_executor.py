@@ -26,7 +26,8 @@ class PackedExecutor(Mapping[str, Any]):
 
     def __init__(self, info: Mapping[str, Any]) -> None:
         shared_parts = {key: info[key] for key in _SHARED_KEYS if key in info}
-        placeholders = dict.fromkeys(shared_parts)  # these keep the order of the keys
+        # The text has null in place of each shared part, so that the keys keep their order.
+        placeholders = dict.fromkeys(shared_parts)
         encoded = orjson.dumps({**info, **placeholders}, default=dict)
         self._json = bytes(memoryview(encoded))
         """The ExecutorInfo with null for the shared parts. It is a copy of orjson's result, because

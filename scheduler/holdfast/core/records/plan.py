@@ -4,6 +4,9 @@ A plan, such as `deploy` or `recovery`, is the work that brings a service to its
 has phases, and a phase has steps. Each step brings some tasks of one pod instance to their goal.
 `core/plans/` derives these values anew from the records, and they are never stored.
 
+A *canary* is one of the first steps of a phase with a canary strategy. It waits until an operator
+releases it. The *candidates* are the steps or phases that may be worked on now.
+
 The statuses and their aggregation follow dcos-commons, so that its tools can still read them.
 """
 
@@ -93,7 +96,8 @@ class Phase:
         """
         open_steps = self.unblocked_steps()
         if self.skips_failing:
-            # One step at a time. A step that pauses after a failure comes after all others.
+            # One step at a time: the step that has begun, or else the first pending one. So a step
+            # that waits for its next try after a failure comes after all others.
             begun = [step for step in open_steps if step.status in BEGUN_STATUSES]
             pending = [step for step in open_steps if step.status is PlanStatus.PENDING]
             return tuple((begun or pending or open_steps)[:1])
@@ -130,7 +134,8 @@ class Plan:
     interrupted: bool = False
     """Whether an operator has paused the plan, so that it starts no new steps."""
     stopped: str = ""
-    """Why an update does not continue by itself: an instance fails under the new definition."""
+    """Why an update does not continue by itself, because an instance fails under the new
+    definition; "" if the update is not stopped."""
 
     @property
     def status(self) -> PlanStatus:

@@ -98,7 +98,12 @@ class _Group:
 
 
 def _kind_of(pod: Pod) -> Hashable:
-    """Return a tuple of all facts in which the instances of one kind must be equal."""
+    """Return a tuple of all facts in which the instances of one kind must be equal.
+
+    The tuple is only compared, and never unpacked. It has each definition (version of svc.yml) that
+    the instance refers to, the plan runs that have launched its tasks, whether it may have data,
+    and its volumes. `pods.py` and `task_records.py` explain the single fields.
+    """
     task_facts = [
         (
             task.name,
@@ -119,9 +124,8 @@ def _kind_of(pod: Pod) -> Hashable:
         pod.may_hold_data,
         pod.launched_with if pod.tasks else None,
         pod.deployed_config_id,
-        frozenset(pod.tasks_counted_as_done.values())
-        if pod.tasks_counted_as_done
-        else None,  # more config ids
+        # The definitions under which tasks count as done without a launch.
+        frozenset(pod.tasks_counted_as_done.values()) if pod.tasks_counted_as_done else None,
         pod.reservation is None,
         *task_facts,
         *volume_facts,

@@ -8,6 +8,10 @@ A local volume is a Mesos persistent volume, and is part of the reservation. A r
 an image in Ceph that any agent can attach, and has its own record. A config id names one version
 of svc.yml. Times are in seconds since the epoch.
 
+A *replacement* starts an instance on new, empty volumes, and a *restore* fills new volumes from a
+backup. In both, the instance leaves its old reservation, which is kept as a `Retired` record. Its
+volumes are destroyed only with a stored permission, the `DestroyIntent`.
+
 `reservations.py` and `task_records.py` define two parts of the record. `encode.py` converts all
 records to JSON.
 """
@@ -148,15 +152,17 @@ class Pod:
     """The hook of svc.yml, `create` or `replace`, that must still run before the tasks start."""
     predecessor: Predecessor | None = None
     """The previous instance, during a replacement or a restore. It becomes None when all tasks that
-    were deployed have reached their goals again."""
+    were deployed have reached their goals again: servers are available, and other tasks
+    finished."""
     tasks_counted_as_done: Mapping[str, str] = field(default_factory=dict)
     """The tasks that count as done although `tasks` has no launch of them: by task name, the config
-    id under which the task was done. For example, the plan `replace` leaves a task out, or svc.yml
-    lacked the task for a while."""
+    id under which the task was done. For example, a task that initializes a volume must not run
+    after the volume was restored from a backup."""
     pending_restart: Cause | None = None
     """Why the tasks must be restarted as soon as the instance may stop; None if they need not."""
     replace_at: float | None = None
-    """When a replacement that an operator has requested happens, unless the instance is back."""
+    """The time for which an operator has scheduled a replacement; None if none is scheduled. The
+    replacement does not happen if the instance is back by then."""
     address_before_move: MoveOrigin | None = None
     """The address that the other instances still know, until a moved instance serves again."""
     replicated_volume_ids: tuple[str, ...] = ()
@@ -239,6 +245,7 @@ class Pod:
     @property
     def wrong_volumes(self) -> tuple[Volume, ...]:
         """The local volumes in whose directory an executor has found other or older data."""
+        # A stamp is the id and the counter by which the executor recognizes a volume's directory.
         return tuple(volume for volume in self.local_volumes if volume.stamp.wrong is not None)
 
     @property
@@ -256,6 +263,7 @@ class Pod:
         """Whether a task may have run on the instance's reservation, and written data."""
         if self.reservation is None:
             return False
+        # `used` covers the earlier launches, and `tasks` has the last one.
         return self.reservation.used or any(
             task.state not in NEVER_STARTED_STATES for task in self.tasks
         )
@@ -361,8 +369,10 @@ class Retired:
 
     @property
     def group(self) -> RestoreGroup | None:
-        """A value that is equal for instances which have left their volumes together, as in a
-        restore, and so can only return together. It is None for any other retirement."""
+        """The group of instances that have left their volumes together, as in a restore.
+
+        They can only return to these volumes together. It is None for any other retirement.
+        """
         return restore_group_of(self.former_record.type, self.reason, self.at)
 
 
@@ -379,8 +389,8 @@ class DestroyIntent:
     """For a volume of another owner: that owner, according to the volume's labels. The permission
     does not apply to a volume that has any other owner."""
     sent_to: Annotated[tuple[str, str] | None, OMIT_NONE] = None
-    """For a volume with an encryption key: the agent id and the role for which its DESTROY was
-    decided. It is None before that decision."""
+    """For an encrypted volume: the agent id and the Mesos role with which its DESTROY is sent. It
+    is None until the scheduler has decided to send the DESTROY."""
 
 
 def surplus_instances(service: ServiceSpec, pods: Mapping[str, Pod]) -> list[Pod]:

@@ -3,10 +3,14 @@
 A replicated volume is an image in Ceph that any agent can attach, so its data outlives the agent.
 Its storage class names a Ceph pool. Each image carries a claim, which is metadata that says which
 service and instance own the image and have attached it. If the records in ZooKeeper are lost or
-outdated, the claims correct them.
+outdated, the claims correct them. For that, each launch of an instance has a rising number, its
+*epoch*. Both the record and the claim have the epoch of the last launch with the volume.
 
 A volume that its instance has left is retired, and is kept until an operator destroys it.
 `core/replicated/` compares the records with Ceph, and sends the requests that make both agree.
+
+`ReplicatedVolume` is the stored record. `Replicas` is an immutable snapshot of all such records and
+of the observed state of Ceph. `ReplicatedRecords` holds the present snapshot, and changes it.
 Times are in seconds since the epoch.
 """
 
@@ -53,8 +57,8 @@ class VolumeRetirement:
     at: float
     """When the instance left. It is 0 until `core/replicated/` adds the time, in the same step."""
     done: Mapping[str, str] | None = None
-    """The ONCE and FINISH tasks whose work is on the volume: by task name, the id of the definition
-    under which the task was done. None means that this is not known."""
+    """The one-off tasks (goals ONCE and FINISH) whose work is on the volume: by task name, the id
+    of the version of svc.yml under which the task was done. None means that this is not known."""
     hook: str | None = None
     """The hook of svc.yml that had yet to run on the volume, if any."""
     together: tuple[str, ...] = ()
@@ -62,7 +66,8 @@ class VolumeRetirement:
     partial: bool = False
     """Whether the volume was still being filled, for example from a backup."""
     interim: bool = False
-    """Whether the volume was made for a restore that never came to its end."""
+    """Whether the instance left the volume while the restore that it was made for was under way.
+    The volume may have been completely filled by then."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +92,7 @@ class ReplicatedVolume:
     epoch: int = 0
     """The number of the last launch with this volume. See `ReplicatedRecords.next_epoch`."""
     source: Source | None = None
-    """The snapshot whose data the volume begins with; None for a volume that begins empty."""
+    """The Ceph snapshot whose data the volume begins with; None for a volume that begins empty."""
     created: bool = False
     """Whether the image was created. From then on, a missing image is an error."""
     used: bool = False
@@ -100,7 +105,7 @@ class ReplicatedVolume:
     """Whether the volume belongs to another installation, and is therefore ignored. If an operator
     gives it to an instance, it stays foreign until its claim names this framework."""
     take: tuple[str, ...] = ()
-    """The names of the snapshots that must still be taken."""
+    """The names of the Ceph snapshots that must still be taken."""
     drop: tuple[str, ...] = ()
     """The names of the snapshots that must still be removed."""
     scheduled: float = 0.0
@@ -108,6 +113,7 @@ class ReplicatedVolume:
     encryption: Annotated[Encryption | None, OMIT_NONE] = None
     """How the volume is encrypted. The first request decides, whatever svc.yml says later."""
 
+    # The constant answers to the questions that a local `Volume` answers too.
     vanished: ClassVar[None] = None
     """A missing image is not stored here, because the listing of the storage shows it."""
     fault: ClassVar[None] = None
@@ -128,7 +134,10 @@ class ReplicatedVolume:
 
     @property
     def is_found(self) -> bool:
-        """Whether the claim shows a later use than the records, and no decision has followed."""
+        """Whether the volume was found in Ceph with a later use than the records know of.
+
+        Such a volume counts as retired until it is decided what becomes of it.
+        """
         return self.left is not None and self.left.reason.code is FOUND_IN_STORAGE.code
 
     @property
@@ -138,8 +147,10 @@ class ReplicatedVolume:
 
     @property
     def group(self) -> RestoreGroup | None:
-        """A value that is equal for volumes which their instances have left together, as in a
-        restore. It is None for a volume in use, and for any other retirement."""
+        """The group of volumes that their instances have left together, as in a restore.
+
+        It is None for a volume in use, and for any other retirement.
+        """
         if self.left is None:
             return None
         return restore_group_of(type_of(self.pod), self.left.reason, self.left.at)
@@ -214,6 +225,7 @@ class Replicas:
         unrecorded = {}
         for storage, state in self.storages.items():
             for volume_id, image in (state.images or {}).items():
+                # The claim of a destroyed volume stays in Ceph, and is marked as `removed`.
                 is_claimed = image.claim is not None and not image.claim.removed
                 if is_claimed and volume_id not in self.volumes:
                     unrecorded[volume_id] = storage, image
@@ -259,6 +271,7 @@ class Replicas:
         members = []
         if group is not None:
             members = [other for other in self.volumes.values() if other.group == group]
+        # Shorter names come first, so that `db-2` comes before `db-10`.
         members.sort(key=lambda member: (len(member.pod), member.pod, member.path))
         return {member.pod: member for member in (*members, volume)}
 
@@ -369,9 +382,9 @@ class ReplicatedRecords:
     def next_epoch(self, name: str) -> int:
         """Return the epoch for the instance's next launch.
 
-        The epochs count across all volumes of the instance, so they show which volume was used
-        last. They also count across volumes that an operator has asked to forget, because only the
-        records know of that request, and the records may be lost.
+        The result is higher than the epoch of each volume that the instance uses or has left. So if
+        the records are lost, the claim with the highest epoch shows which volume was used last.
+        Volumes that an operator has given up with `volumes forget` count too, for the same reason.
         """
         return 1 + max((volume.epoch for volume in self.of_pod(name)), default=0)
 
@@ -382,7 +395,7 @@ class ReplicatedRecords:
         self.snapshot = replace(self.snapshot, storages=self.snapshot.storages.set(storage, state))
 
     def forget_storages_except(self, inspected: set[str]) -> None:
-        """Forget the state of each class that is not inspected, because it would grow stale."""
+        """Forget the state of each class that the scheduler no longer polls. It would go stale."""
         for storage in set(self.snapshot.storages) - inspected:
             self.snapshot = replace(self.snapshot, storages=self.snapshot.storages.delete(storage))
 

@@ -5,6 +5,10 @@ operations silently. So the record says what the instance should hold, and its f
 and `seen` say how much of that is known to exist. A volume that once existed must never be created
 again, because the new volume would be empty.
 
+The scheduler recognizes its reserved resources by a *resource id* in a reservation label. Releases
+before 0.17.0 wrote that label with the key `resource_id`, and later ones write it with the *new
+key*, `holdfast_resource_id`. *Relabelling* changes an existing reservation to the other key.
+
 The record is part of the instance's record in `pods.py`. The names of the fields are stored keys.
 Times are in seconds since the epoch.
 """
@@ -47,8 +51,7 @@ class Volume:
     encryption: Encryption | None = None
     """How the volume is encrypted. This is decided at its creation, whatever svc.yml says later."""
     new_key: bool = False
-    """Whether the label with `resource_id` has the label key of release 0.17.0 and later, which is
-    `NEW_KEY`. This has nothing to do with encryption."""
+    """Whether the label with the resource id has the new key. This is not about encryption."""
     stamp: StampRecord = NO_STAMP
     """The expected stamp. A stamp is an id and a counter on the volume's directory, by which the
     executor notices a wrong or an older directory."""
@@ -166,8 +169,9 @@ class Reservation:
     """Whether the volumes are known to exist on the agent, so that they may hold data."""
     gpus: float = 0.0
     seen: ExistingResources | None = None
-    """While the reservation is being changed: the resources that existed before the change. None
-    means that no change is open, so a confirmed reservation exists completely."""
+    """While the reservation is being changed: the resources that existed before the change. For
+    example, while it grows from 1 to 2 cpus, `cpus` is 2 and `seen.cpus` is 1. None means that no
+    change is open, so a confirmed reservation exists completely."""
     pre_reserved_role: str = ANY_ROLE
     """The Mesos role from whose resources the reservation was made."""
     framework_id: str = ""
@@ -178,8 +182,8 @@ class Reservation:
     new_key: bool = False
     """Like `Volume.new_key`, for the label with this reservation's `resource_id`."""
     relabelling: bool = False
-    """Whether it is unknown which label keys the agent has. This is so from the call that changes
-    a key until a launch proves the result."""
+    """Whether a relabelling was sent, and it is not known yet which keys the agent has stored. A
+    later launch on the reservation proves the result."""
 
     @property
     def may_have_new_key(self) -> bool:
@@ -240,6 +244,5 @@ class Reservation:
         seen = replace(self.seen, volumes=frozenset(volume.id for volume in self.volumes))
         with_volumes = replace(self, confirmed=True, seen=seen)
         complete = with_volumes.with_all_existing()
-        return (
-            complete if with_volumes.surely_existing == complete.surely_existing else with_volumes
-        )
+        nothing_else_is_missing = with_volumes.surely_existing == complete.surely_existing
+        return complete if nothing_else_is_missing else with_volumes

@@ -41,7 +41,8 @@ def why_group_cannot_return(
     """Return why `instance` cannot return to its previous data; None if it can.
 
     `group_members` names the instances of its group that still have their volumes of that time,
-    including `instance` itself. A group of several instances must include the instance 0.
+    including `instance` itself. A group of several instances must include the instance with the
+    index 0, such as `db-0`.
     """
     if len(group_members) <= 1:
         if can_return_alone(spec):

@@ -42,7 +42,7 @@ class RestoreResult:
     at: float
     """When the task finished."""
     caveats: int
-    """The caveats that apply now, as bits of `Caveat`."""
+    """The caveats that apply now, as bits of the backup program's enum `Caveat`."""
     text: str
     """The message for operators that applies now."""
     reported_caveats: int

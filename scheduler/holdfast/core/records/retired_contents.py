@@ -1,10 +1,18 @@
 """Judges from the records which data a retired volume holds.
 
 A volume is retired when its instance leaves it, for example in a replacement or a move. It is
-normally kept until an operator destroys it by name. The stored reason for the retirement says
-whether the volume can hold data at all, and the reason's `subject` may say where copies of the data
-are. `progress/last_copy.py` relies on that subject to find volumes that hold the last copy. So
-this module also clears the subject when the copies become doubtful.
+normally kept until an operator destroys it by name. Only a *disposable* volume, which is known to
+hold no valid data, is destroyed automatically.
+
+The stored reason for the retirement has a `code` and a text field `subject`. The subject may say
+where copies of the volume's data are:
+
+- With the code MOVED, it names the volumes to which the move has copied the data.
+- `PEERS_HAVE_COPY` says that the other instances of the pod type have the data.
+
+`progress/last_copy.py` relies on the subject to find volumes that hold the last copy. So this
+module clears the subject when the copies become doubtful. It also describes retired volumes to
+operators.
 """
 
 from dataclasses import replace
@@ -41,16 +49,20 @@ def is_disposable(retired: Retired, volume: Volume) -> bool:
     """Return whether the volume is known to be empty, or to have only a move's unfinished copy."""
     reason = retired.reason
     if reason.code is CauseCode.NEVER_STARTED:
-        # A MOUNT disk comes with the files that are on it, even if no task has run there.
+        # The last launch did not happen, but with `used` an earlier one may have written data. And
+        # a MOUNT disk comes with the files that are on it, even if no task has run there.
         return not retired.reservation.used and volume.kind is not VolumeKind.MOUNT
+    # HALF_COPY is the target of an unfinished move. KEEP_HALF_COPY says that it may have other
+    # data.
     return reason.code is CauseCode.HALF_COPY and reason.subject != KEEP_HALF_COPY
 
 
 def has_only_partial_restore(pod: Pod) -> bool:
     """Return whether the instance's volumes hold nothing but an unfinished restore of a backup.
 
-    The result is False if only a mark on a volume shows the restore, and the mark names no backup.
-    A server may have written to such a volume since the mark was made.
+    A restore marks the volume while it runs. UNKNOWN_BACKUP means that such a mark was found, but
+    names no backup. The result is then False, because a server may have written to the volume
+    since.
     """
     return is_half_restored(pod) and pod.restore_source != UNKNOWN_BACKUP
 
@@ -86,7 +98,7 @@ def forget_peer_copies(ledger: RetiredRecords, pod_type: str) -> None:
         if retired.reason.subject == PEERS_HAVE_COPY and retired.former_record.type == pod_type:
             ledger.put_retired(replace(retired, reason=_without_subject(retired.reason)))
     for volume in list(ledger.replicated.volumes.values()):
-        retirement = volume.left
+        retirement = volume.left  # None while its instance uses the volume
         if retirement is None:
             continue
         if retirement.reason.subject == PEERS_HAVE_COPY and type_of(volume.pod) == pod_type:
@@ -101,8 +113,8 @@ def _without_subject(reason: Cause) -> Cause:
 def describe_retired_volume(reason: Cause) -> str:
     """Describe to operators a volume that was retired for that reason.
 
-    Two kinds of reasons need another text, because their own text describes the volume that the
-    instance got next.
+    The reason's own text normally fits. But after a restore or a common return to earlier volumes,
+    that text describes the volume that the instance got next.
     """
     if reason.code is CauseCode.FROM_BACKUP:
         return f"the data from before the restore of backup {reason.subject}".rstrip()

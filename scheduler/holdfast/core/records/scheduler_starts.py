@@ -4,10 +4,14 @@ As in dcos-commons, an operator may update a service by restarting its scheduler
 file. But a scheduler may also start with an old file, after the service was updated through the
 API. Such a start must not roll the service back.
 
-So the records keep the definition that each scheduler was last started with. A start is an update
-only if its definition differs from that scheduler's previous one. A scheduler that has never led
-the service with the service's definition cannot update it by starting, because its file may be
-meant for another service. `updates/update.py` acts on the result.
+So the records keep the definition (the parsed svc.yml) that each scheduler was last started with.
+A start is an update only if its definition differs from that scheduler's previous one. Example: a
+scheduler starts with A, and an operator updates the service to B through the API. A restart with A
+then changes nothing, and a restart with C is an update.
+
+A scheduler gets its first record when it leads the service with the service's own definition.
+Without a record it cannot update the service by starting, because its file may be meant for another
+service. `updates/update.py` acts on the result. This module also converts the record to JSON.
 """
 
 from collections.abc import Mapping
@@ -50,13 +54,13 @@ class SchedulerStart:
     refused: tuple[str, ...] = ()
     """Why the update that this start asked for was refused; empty if it was not."""
     ordered: tuple[str, ...] = ()
-    """The config ids of the latest definitions that operators have given the service by a command
-    since this start."""
+    """The ids of the latest definitions that operators have given the service through the API
+    since this start. The id of a definition, its config id, is a digest of its contents."""
     shipped: str = ""
     """NAME@DIGEST if the file is a ready-made service that comes with Holdfast; otherwise ""."""
     held: bool = False
-    """Whether that ready-made file has changed with a release of Holdfast, and the service was not
-    updated to it."""
+    """Whether an update is held back: a release of Holdfast has changed that ready-made file, and
+    no operator has updated the service to it yet."""
 
     # The remaining fields are not stored.
     settings: PresentSettings | None = field(default=None, compare=False)
@@ -68,8 +72,8 @@ class SchedulerStart:
     variables: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
     """The variables that were filled into that text, by name."""
     stands_in: bool = field(default=False, compare=False)
-    """Whether the scheduler has refused its own input, and uses the stored definition instead. Such
-    a start updates nothing, allows no command, and is not stored."""
+    """Whether the scheduler has refused its own svc.yml, so that `definition` is the stored one
+    instead. Such a start is ignored: it updates nothing, and is not stored."""
 
     def after_update_command(self, new_config_id: str) -> "SchedulerStart":
         """Return the record after an operator's command has given the service that definition."""
@@ -120,7 +124,8 @@ def meaning_of_start(
     is_same_app_version = start.version > 0 and start.version == previous.version
     if is_same_app_version or is_same_definition(start.definition, previous.definition):
         return StartMeaning.REPEATED
-    # The operator changed the file for an update by command, and a later update has replaced it.
+    # The operator edited the file to B and applied it through the API, and later updated to C. A
+    # restart with the file B must not roll the service back.
     if start.version == previous.version and config_id(start.definition) in previous.ordered:
         return StartMeaning.REPEATED
     if start.shipped and start.shipped != previous.shipped:
@@ -136,6 +141,7 @@ def is_same_definition(first: ServiceSpec, second: ServiceSpec) -> bool:
     """
     first_unpinned = without_pins(first)
     second_unpinned = without_pins(second)
+    # Each side takes the other's values wherever only the reading release makes the difference.
     first_aligned = with_earlier_reading(first_unpinned, second_unpinned)
     second_aligned = with_earlier_reading(second_unpinned, first_unpinned)
     return first_aligned == second_aligned or config_id(first_aligned) == config_id(second_aligned)
@@ -149,10 +155,11 @@ def start_path(scheduler: str) -> str:
 def start_to_json(start: SchedulerStart) -> dict[str, Any]:
     """Return the JSON to store. `start_from_json` reads it.
 
-    Two features of svc.yml, the constraint SPREAD and `lost-majority`, are taken out of the
-    definition and stored beside it. The ready-made services use both, and an earlier release
-    refuses records with such a definition. A start whose definition was never applied must not
-    prevent a downgrade.
+    Two newer options of svc.yml are taken out of the definition, and stored under their own keys:
+    the placement constraint SPREAD, and `lost-majority`, a text that tells operators how to regain
+    a quorum. An earlier release refuses to open records in which a definition has either option,
+    but it ignores the two keys. The ready-made services use both options. So without this, merely
+    starting a new release with its ready-made file would prevent a downgrade.
     """
     pods = start.definition.pods
     spread = _spread_constraints(start.definition)

@@ -54,8 +54,9 @@ def with_requested_sizes(spec: PodSpec, sizes: Mapping[str, SizeRequest], name: 
 def with_sizes_of_all_instances(spec: PodSpec, sizes: Mapping[str, SizeRequest]) -> PodSpec:
     """Return `spec` with the volume sizes that were requested for every instance of its type.
 
-    Definitions are compared in this form. The instances already have volumes of these sizes, so no
-    instance restarts when svc.yml only catches up with a request.
+    Versions of svc.yml are compared in this form. Example: svc.yml says 10 GB, and an operator has
+    resized all volumes to 20 GB. If svc.yml then changes to 20 GB, both versions compare as equal,
+    and no instance restarts.
     """
     minimum_by_path = {}
     for volume in spec.volumes:

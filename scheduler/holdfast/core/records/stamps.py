@@ -60,9 +60,9 @@ class StampRecord:
     def with_launch(self, number: int) -> "StampRecord":
         """Return the record with one more launch.
 
-        If there are too many launches, one in the middle is forgotten. That is safe: a stamp of the
-        forgotten launch counts as a sign of outdated records. The only consequence is that
-        initialization tasks and hooks do not run on the volume.
+        If there are too many launches, one in the middle is forgotten. That is safe. A stamp that
+        names a launch which the record lacks is taken to mean that the record is outdated, and the
+        directory is right. The scheduler then only skips initialization tasks and hooks on it.
         """
         launches = [*self.launches, number]
         if len(launches) > MOST_LAUNCHES:

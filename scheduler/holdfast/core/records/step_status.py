@@ -5,9 +5,17 @@ derived by these pure functions. The goal RUNNING is reached when the task is *a
 and has been ready for long enough. The goals ONCE and FINISH are reached when it has finished.
 
 The functions read these fields of a task. `config_id` is the definition (version of svc.yml) that
-it was launched with. `reached` is the definition under which it last reached its goal, or None.
-`run` names the run of a custom plan or backup that launched it, and is "" for other launches.
-`stopping` is the reason for which the scheduler kills it.
+it was launched with. `goal_reached_under` is the definition under which it last reached its goal,
+or None. `plan_run` names the run of a custom plan or backup that launched it, and is "" for other
+launches. `stop_cause` is the reason for which the scheduler kills it. A task is `dead` if it has
+ended, `uncertain` if its agent is unreachable, and `live` otherwise.
+
+The three sections are for the kinds of plans:
+
+- The deploy plan installs and updates the service. A custom plan of svc.yml is started on request,
+  and each execution of it is a *run*.
+- The recovery plan restarts *servers*, which are the tasks with the goal RUNNING.
+- A backup plan gives the instances a turn, one after the other, to run their backup task.
 """
 
 from collections.abc import Collection, Container, Iterable
@@ -82,15 +90,21 @@ def is_at_goal(spec: TaskSpec, task: Task) -> bool:
 
 
 def is_done(spec: TaskSpec, task: Task | None, aim: StepAim) -> bool:
-    """Return whether the task has reached its goal as `aim` asks, even if it has failed since."""
+    """Return whether the task has reached its goal as `aim` asks, even if it has failed since.
+
+    1. In a run of a custom plan, a task that this run has launched counts.
+    2. In such a run, a task that something else has launched counts only if it is a server with the
+       wanted definition, and only in the plan's first run.
+    3. In the deploy plan, a task with the wanted definition counts.
+    """
     if task is None or task.goal_reached_under is None:
         return False
     if aim.run and task.plan_run == aim.run:
-        return True  # the definition does not matter, because a run does not update instances
+        return True  # case 1: any definition will do, because a run does not update instances
     # The task may have been launched with another definition since it reached its goal.
     config_ids = (task.goal_reached_under, task.config_id)
     has_wanted_definition = all(aim.same_config(id_, spec.name) for id_ in config_ids)
-    if aim.run:  # another plan or run has launched the task
+    if aim.run:  # case 2
         return spec.goal is Goal.RUNNING and aim.first_run and has_wanted_definition
     return has_wanted_definition
 
@@ -109,9 +123,8 @@ def is_under_way(task: Task, aim: StepAim) -> bool:
     if aim.run:
         is_wanted_launch = task.plan_run == aim.run
     else:
-        is_wanted_launch = task.plan_run != RESTART_RUN and aim.same_config(
-            task.config_id, task.name
-        )
+        awaits_restart = task.plan_run == RESTART_RUN
+        is_wanted_launch = not awaits_restart and aim.same_config(task.config_id, task.name)
     return task.live and task.stop_cause is None and is_wanted_launch
 
 
@@ -129,6 +142,7 @@ def task_status(spec: TaskSpec, task: Task | None, aim: StepAim, now: float) -> 
     if task.dead:
         return PlanStatus.DELAYED if is_delayed(task, aim, now) else PlanStatus.PENDING
     if not is_under_way(task, aim):
+        # The step needs a new launch. It is PREPARED while the old launch is being killed.
         return PlanStatus.PREPARED if task.live and task.stop_cause else PlanStatus.PENDING
     if task.state in (TaskState.STAGING, TaskState.STARTING):
         return PlanStatus.STARTING
@@ -171,10 +185,12 @@ def step_status(
 def _stays_deployed(pod: Pod, task: Task, aim: StepAim) -> bool:
     """Return whether a deployed task still counts as deployed under the wanted definition.
 
-    Its last launch must have that definition. If an update has just taken the task back to that
-    definition, the task must first stay ready again. A launch by a custom plan or for a replacement
-    is no update.
+    Its last launch must have that definition. There is one more condition after a rollback: the
+    task was deployed under A, updated to B, and has just been launched with A again. It then counts
+    only once it has stayed ready for `min-ready-secs`. A launch by a custom plan or for a
+    replacement is no rollback, and need not wait.
     """
+    # `min_ready_since` is set during that wait, and `predecessor` during a replacement.
     must_still_stay_ready = task.goal_reached_under is None and task.min_ready_since is not None
     if must_still_stay_ready and not task.plan_run and pod.predecessor is None:
         return False
@@ -278,8 +294,10 @@ def is_stopped_for_backup(pod: Pod | None) -> bool:
         return False
     if not all(task.dead for task in stopped):
         return True
-    # A ONCE or FINISH task is not launched again, so it keeps the reason after the backup. The stop
-    # is over as soon as any task was launched later, other than by a run such as the backup itself.
+    # All stopped tasks have ended. That does not prove that the instance is still stopped, because
+    # a ONCE or FINISH task is not launched again, and keeps its `stop_cause` after the backup. So
+    # the stop is over once any task was launched later. A launch by a plan's run does not count,
+    # because the backup task itself is such a launch.
     last_end = max(task.since for task in stopped)
     return not any(task.launched_at > last_end and not task.plan_run for task in pod.tasks)
 
@@ -291,6 +309,7 @@ def turn_status(spec: PodSpec, pod: Pod, task_name: str, run: str) -> PlanStatus
         is_starting = task.state in (TaskState.STAGING, TaskState.STARTING)
         return PlanStatus.STARTING if is_starting else PlanStatus.STARTED
     plan = run.rpartition("/")[0]
+    # The backup task is named like its plan. Some backups need the instance's other tasks stopped.
     if spec.stops_for(plan) and is_stopped_for_backup(pod):
         return PlanStatus.PREPARED
     return PlanStatus.PENDING

@@ -46,7 +46,7 @@ class StoredService(InstanceRecords, Protocol):
 
     @property
     def sizes(self) -> Mapping[str, SizeRequest]:
-        """The minimum sizes that were requested for volumes beyond svc.yml, by `size_key`."""
+        """The sizes to which volumes are resized outside svc.yml, by keys like `db-0/data`."""
 
     @property
     def replicas(self) -> Replicas:

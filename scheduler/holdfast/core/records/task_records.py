@@ -101,9 +101,9 @@ class Task:
     certificates: TaskCertificates | None = None
     """The certificates that the task was given, if any."""
     min_ready_since: float | None = None
-    """The start of the period (`min-ready-secs`) in which the task must stay ready before it counts
-    as available. It is None once the period is over and the health check passes. It is also None
-    in a first installation, which does not wait."""
+    """A task must stay ready for `min-ready-secs` of svc.yml before it counts as available. This is
+    the start of that period. It is None once the period is over and the health check passes. It is
+    also None in a first installation, which does not wait."""
     last_status: str = ""
     """The other details of the status update with which the task entered its state, as JSON."""
     last_failure: LastFailure | None = None

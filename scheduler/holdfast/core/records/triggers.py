@@ -56,12 +56,13 @@ class PlanRun:
     trigger: Trigger
     began: float
     whole: bool = True
-    """Whether the run counts for the triggers. It does not if it had parameters, ran only some
-    steps, or lost an instance."""
+    """Whether the run does the plan's entire work, so that it satisfies a trigger that is due. It
+    does not if it had parameters, ran only some steps, or lost an instance."""
     counts: Mapping[str, int] = field(default_factory=dict)
     """By pod type, the number of instances that the run takes care of."""
     current: bool = False
-    """Whether the run has the present inputs, so that its end settles a pending change."""
+    """Whether no input has changed since the run began. Only then does the end of the run clear
+    `TriggerRecord.change`."""
     state: RunState = RunState.OPEN
     ended: float = 0.0
     timed_out: str = ""
@@ -93,9 +94,11 @@ class TriggerRecord:
     grown_at: float = 0.0
     """Since when a pod type has had more instances than `counts` says."""
     inputs: Mapping[str, str] = field(default_factory=dict)
-    """By the name of each input of the plan's tasks, a mark of its value when it was last seen."""
+    """By the name of each input of the plan's tasks, a text that stands for its last seen value.
+    Another text means that the input has changed."""
     change: str = ""
-    """A description of the input that has changed, for as long as no run has ended with it."""
+    """A description of the input that has changed. It is "" once a run with the new input has
+    ended."""
     changed_at: float = 0.0
     """When that change was first seen."""
 

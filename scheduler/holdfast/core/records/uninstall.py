@@ -76,7 +76,8 @@ class HeldReservation:
     """The contents of one reservation at the time when the uninstall began to release it."""
 
     id: str
-    """The id of the `Retired` record, which stands for the reservation until it is released."""
+    """The id of the reservation's `Retired` record. The uninstall first takes each reservation from
+    its instance, and keeps it in such a record until it is released."""
     pod: str
     """The name of the instance that had the reservation."""
     hostname: str

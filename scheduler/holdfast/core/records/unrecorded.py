@@ -9,16 +9,19 @@ A new leading scheduler searches once. Reconciliation shows the tasks, and the f
 volumes. To find the end of the reconciliation, the scheduler also asks for a *sentinel*, which is a
 made-up task. The master answers in order, so its answer about the sentinel comes last.
 
-Confirmed records
------------------
-A new leader waits one second for offers before it starts an instance. A standby skips this wait
-only if all the following conditions hold. The previous leader confirms its records under the
-conditions 1 and 2. `handover.py` checks that confirmation, and the conditions 3 to 5.
+Skipping the wait for offers
+----------------------------
+A new leader waits one second for offers before it starts an instance. A standby that takes over
+skips this wait if it has *proof* that its records are current. For that, the previous leader
+*confirms* its records: it stores their digest in ZooKeeper with each transaction.
+
+The proof needs all the following conditions. `can_confirm_records` checks 1 and 2 in the previous
+leader. In the standby, `handover.py` checks 3 to 5, and this module checks 6.
 
 1. The previous leader, of release 0.16.0 or later, was subscribed and had finished this search.
    This rules out records that no scheduler has checked.
 2. The previous leader has never seen a running task or a reservation that its records lack.
-   This rules out findings that only the previous leader knew.
+   Such a finding is not stored, so the standby would have to find it again.
 3. The records have the digest that the previous leader stored with its last transaction, in a node
    that has not been rewritten since. This rules out a copy, and a change by hand.
 4. That transaction came after the standby last connected to ZooKeeper. This rules out a start of
@@ -98,19 +101,21 @@ class UnrecordedSearch:
         self._reconciliation_attempt = 0
         """The number of times that the reconciliation was restarted."""
 
-        # The wait that delays launches. It only begins while the reconciliation is incomplete.
+        # There are two waits for offers. The first one delays launches. Only a subscription before
+        # the end of the search's reconciliation begins it, so a later reconnection delays nothing.
         self._first_offers_due = 0.0
         """When the agents have had the time to make their first offers."""
         self._awaiting_first_offers = False
         """Whether that time is still to come, or offers from before it may still be unread."""
         self._proven_until = -inf
-        """The latest time of a subscription for which the previous leader's proof counts."""
+        """Until when this process must subscribe for the proof to count; -inf without a proof."""
         self._records_proven_current = False
         """Whether this process has subscribed in time for that proof."""
 
-        # The same wait after every subscription. It only decides `can_confirm_records`.
+        # The second wait follows every subscription. It only decides `can_confirm_records`.
         self._subscription_offers_due = inf
-        """When the agents have had the time to make offers after the last subscription."""
+        """When the agents have had the time to make offers after the last subscription; inf before
+        the first subscription."""
         self._subscription_offers_seen = False
         """Whether the first offers after the last subscription were processed."""
 
