@@ -135,6 +135,7 @@ def find_gaps(
 
 def gaps_since_fault(run: DrillRun) -> list[WriteGap]:
     """Return the gaps between the request for the fault and the writers' latest report."""
+    # `ordered_at` is when the fault was requested. The writes are known up to the time `observed`.
     if run.ordered_at is None:
         return []
     return find_gaps(acknowledged_writes(run), since=run.ordered_at, until=run.observed)
@@ -151,7 +152,9 @@ def drill_figures(run: DrillRun) -> DrillFigures:
     acknowledged_count = count_writes(acknowledged_writes(run))
     sent_count = sum(writer.sent for writer in run.writers)
     longest_gap = max((gap.seconds for gap in gaps_since_fault(run)), default=0.0)
-    # `well_at` alone proves no recovery: a stopped drill sets it while problems may still be open.
+    # `well_at` is when the drill stopped waiting for the service to be healthy. That alone proves
+    # no recovery, because a drill that was stopped ignores open problems. So the check must have
+    # passed.
     has_recovered = any(
         finding.check is DrillCheck.RECOVERY and finding.passed for finding in run.findings
     )

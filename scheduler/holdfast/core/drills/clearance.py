@@ -4,9 +4,10 @@ A *drill* causes a fault on purpose, such as killing a task. Its targets are cho
 The drill then tests its *probe*, the client that writes during the fault, which takes some seconds.
 The cluster may change meanwhile, so the safety rules are applied again just before the fault.
 
-The final decision is made by the *gate* of each service that loses a pod instance. The gate permits
-every deliberate stop of an instance: it enforces `max-unavailable`, and asks the service's own
-disruption check.
+The final decision is made by the *gate* of each service that loses a pod instance. Every deliberate
+stop of an instance needs the gate's permission. The gate enforces `max-unavailable`, and asks the
+service's *disruption check*: a test in svc.yml by which the service itself says whether it can do
+without the instance now.
 """
 
 from dataclasses import replace
@@ -38,8 +39,10 @@ def request_clearance(context: DrillContext, probe: Probe, driver: FaultDriver) 
         return reason
     if reason := _why_targets_outdated(view, run):
         return reason
+    # Any recent write will do, whenever it was sent.
     if not probe.writes_succeed(since=0.0):
         return f"no write is acknowledged{probe.error_suffix}"
+    # The driver causes the fault. It may first need a report from the targets' executors.
     if not driver.prepare():
         return "an executor does not answer"
 

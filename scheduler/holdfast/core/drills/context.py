@@ -8,8 +8,9 @@ All parts of a running drill share one `DrillContext`. They change the record th
 *effects* (messages and log lines to send) to it. `DrillRunner` sets `now`, `services` and `site`
 before each step, and collects the record and the effects afterwards.
 
-A drill is *cut short* in one of two ways. `fail_check` blames the service. `stop_drill` blames no
-one: the drill then has no verdict, unless a check has failed too. In both cases the drill goes on
+A drill is *cut short* in one of two ways. `fail_check` is for a weakness of the service, and the
+drill then has failed. `stop_drill` is for an outside event, such as an operator's command. The
+drill then neither passes nor fails, unless a check has failed too. In both cases the drill goes on
 to undo its fault.
 """
 
@@ -76,7 +77,8 @@ class DrillContext:
         self.services: Mapping[str, DrilledService] = {}
         """All services of the framework, by name. Empty until the drill's first step."""
         self.site = DEFAULT_DRILL_SITE
-        """Facts about the scheduler's process, such as which services have a notification route."""
+        """Facts about the scheduler's process, such as for which services it sends
+        notifications."""
         self.now = 0.0
         """The time of the current step, in seconds since the epoch."""
         self.services_to_step: set[str] = set()
@@ -167,8 +169,8 @@ class DrillContext:
     def run_command(self, command: cmd.Command) -> Reply | None:
         """Give the service an operator's command in the name of the drill, and return the reply.
 
-        None means that the command waits, for example for the service's disruption check. The
-        caller must then give the command again later.
+        None means that the command waits, for example until the service's own check has approved
+        the stop of an instance. The caller must then give the command again later.
         """
         self.services_to_step.add(self.service_name)
         command = replace(command, id=self.run.id, by=f"drill {self.run.name}")

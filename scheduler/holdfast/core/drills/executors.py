@@ -63,7 +63,8 @@ class ExecutorChannel:
     def to_executor_time(self, executor: DrillExecutor, scheduler_time: float) -> float:
         """Convert a time to the executor's clock. The executor must have reported.
 
-        The result is early by the travel time of a report, so no fault outlasts its deadline.
+        The offset includes the travel time of a report, so the result is slightly too early. That
+        is the safe side: no fault outlasts its deadline.
         """
         return scheduler_time - self._clock_offsets[executor.executor_id]
 

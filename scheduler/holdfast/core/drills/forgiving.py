@@ -56,8 +56,9 @@ def forgive_drill_failures(context: DrillContext) -> None:
 def _has_failed_once_since(task: Task, saved: FailuresBeforeDrill) -> bool:
     """Return whether the task has had one failure, and no more, since its history was saved.
 
-    A task has two counters. `failures` sets the restart backoff. `failed` describes the last
-    failure, and `failed.times` counts the recent failures.
+    A task has two counters, and neither may have grown by more than 1. `failure_count` sets the
+    restart backoff, and was saved as `saved.failures`. `last_failure.times` counts the recent
+    failures, and `last_failure` was saved as `saved.failed`.
     """
     if task.last_failure is None or task.last_failure == saved.failed:
         return False

@@ -108,8 +108,9 @@ class DrillLog:
 def _least_important_run(runs: list[DrillRun]) -> DrillRun:
     """Return the run to drop first. The newest run is never chosen.
 
-    Ordinary runs go first. Next go the runs that are the latest verdict of their drill. Failures
-    that are still open go last. Within each of these groups the oldest run goes first.
+    Ordinary runs go first. Next go the runs that are the latest of their drill to have passed or
+    failed. Last go the failures that still need an operator's attention. Within each of these
+    groups the oldest run goes first.
     """
     latest_verdict_ids = {run.name: run.id for run in runs if run.result and not run.stopped}
     open_failure_ids = {run.id for run in open_failures(runs)}
@@ -121,5 +122,8 @@ def _least_important_run(runs: list[DrillRun]) -> DrillRun:
 
 
 def _without_writer_progress(run: DrillRun) -> DrillRun:
-    """Return the run without the fields that follow from the executors' reports."""
+    """Return the run without the fields that follow from the executors' reports.
+
+    These are the writers' progress, and the time up to which it is known (`observed`).
+    """
     return replace(run, writers=(), observed=None)

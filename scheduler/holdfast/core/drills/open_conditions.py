@@ -4,8 +4,8 @@ A *condition* is a problem, or work under way, that the scheduler shows to opera
 is down". A *drill* causes a fault on purpose. It begins only when no condition is open, expects a
 condition to show its fault, and counts the service as recovered when no condition is open again.
 
-The notifier also asks whether a drill has caused a condition, to distinguish the drill's fault from
-a real failure that happens at the same time.
+The notifier, which sends conditions to operators, also asks whether a drill has caused a condition,
+to distinguish the drill's fault from a real failure that happens at the same time.
 """
 
 from holdfast.core.conditions.codes import INFO, ConditionCode
@@ -49,7 +49,7 @@ def open_conditions(view: View) -> list[Condition]:
 
     `view` is a snapshot of the service. Conditions about drills are left out.
     """
-    # UNKNOWN stands for the health of the scheduler's process, which a snapshot does not have.
+    # A snapshot has no facts about the health of the scheduler's process, hence `NO_VITALS`.
     scheduler_conditions = of_scheduler([view], view.connected, NO_VITALS)
     conditions = [*scheduler_conditions, *of_service(view)]
     return sorted_for_display(
@@ -71,6 +71,14 @@ def is_caused_by_drill(condition: Condition, run: DrillRun) -> bool:
     """Return whether the drill `run` is taken to have caused the condition.
 
     The condition must be one of the drill's service, or of the scheduler.
+
+    The first case that applies decides:
+
+    1. A condition of the scheduler: if this kind of fault is known to cause it.
+    2. A condition about drills: never.
+    3. A condition that names instances, unless it is about an endpoint: if all are targets.
+    4. A condition about an agent: if the drill hits that host.
+    5. A service-wide condition: if the drill has targets, and the code is not an unrelated one.
     """
     subject_kind, subject_name, _ = condition.subject
     if condition.is_of_scheduler:

@@ -17,6 +17,10 @@ still goes through the remaining phases, so that its fault is undone and its wri
 Everything that must survive a failover of the scheduler is in the drill's record, `context.run`.
 Its field `ordered_at` is the time at which the fault was requested, and `fault_at` is the time at
 which the fault took effect. The kind WATCH causes no fault, and only measures writes.
+
+A *driver* causes and undoes the fault. The probe's *writers* run on executors, and stop unless the
+scheduler renews their *lease*. A *check*, such as "no write is lost", passes or fails once, and its
+outcome is a *finding*.
 """
 
 from holdfast.core.drills import forgiving, kinds, safety_rules
@@ -81,15 +85,21 @@ class Drill:
         """Whether no other pod instance may be stopped on purpose, even if the targets seem up."""
         run = self.context.run
         if run.phase is DrillPhase.RECOVERING:
+            # For example, after a short power cut Mesos may still report dead tasks as running.
             # `services` is empty before the first step after a failover.
             return bool(self.context.services and self.driver.why_effects_pending())
+        # These faults are ordinary operations, such as a move, for which the usual rules apply.
         if run.spec.fault in kinds.SCHEDULER_OPERATIONS:
             return False
         return run.phase in (DrillPhase.FAULT, DrillPhase.UNDOING)
 
     @property
     def blocks_volume_growth(self) -> bool:
-        """Whether a filled volume is free again, but its last measurement could make it grow."""
+        """Whether volumes must not grow automatically now.
+
+        The drill has freed the volume that it had filled, but the last measurement may still show
+        it as full.
+        """
         run = self.context.run
         return run.spec.fault is Fault.FILL_VOLUME and run.phase is DrillPhase.RECOVERING
 
@@ -111,6 +121,7 @@ class Drill:
         ):
             return f"{run.name} has its verdict, and ends in a moment"
 
+        # `run.stopped` is the reason of an earlier stop, or "".
         self._end_quickly = bool(run.stopped) and run.phase in (
             DrillPhase.RECOVERING,
             DrillPhase.READING,
@@ -132,7 +143,8 @@ class Drill:
             if context.inherited:
                 self._resume_after_failover()
         self._stop_if_service_changed()
-        # The drill's report must count only the writes that the final read has searched for.
+        # Once the final read has decided the check DATA, late reports of writes are ignored. The
+        # drill's report must not count writes that the read has not searched for.
         if not context.has_finding(DrillCheck.DATA):
             self.probe.collect_reports()
 
@@ -163,6 +175,7 @@ class Drill:
         context.add_to_timeline(
             TimelineEntryKind.SCHEDULER, "another scheduler goes on with the drill"
         )
+        # `observed` is the time up to which the probe's writes are known.
         last_activity_at = max(run.observed or 0.0, run.phase_at)
         downtime = context.now - last_activity_at
         still_writes = run.phase is not DrillPhase.READING
@@ -211,6 +224,7 @@ class Drill:
         view = context.view
         if not view.connected:
             return 0.0
+        # `mesos_link.changed_at` is when the subscription began.
         since = max(context.run.phase_at, self._first_step_at or 0.0, view.mesos_link.changed_at)
         return context.now - since
 
@@ -313,6 +327,7 @@ class Drill:
     def _step_recovering(self) -> None:
         context = self.context
         forgiving.forgive_drill_failures(context)
+        # After the recovery, the drill may still have to wait for the notification of an operator.
         if not self._check_recovery():
             return
         if context.is_cut_short or not self.verdict.awaits_notification:
@@ -325,9 +340,11 @@ class Drill:
         context = self.context
         run = context.run
         reason = self._why_not_recovered()
+        # `well_at` is the time at which an earlier step has found the service healthy.
         if run.well_at is not None:
             return True
         # The check applies only to a drill that has caused and undone a fault, and was not stopped.
+        # `fault_may_persist` means that the undoing has failed.
         had_fault = run.fault_at is not None and run.spec.fault is not Fault.WATCH
         check_applies = had_fault and not run.stopped and not run.fault_may_persist
 
@@ -343,6 +360,7 @@ class Drill:
                 limit = duration(run.spec.max_recovery)
                 context.fail_check(DrillCheck.RECOVERY, f"not well again after {limit}: {reason}")
             return True
+        # To wait is pointless if the fault may still be in effect.
         return self._end_quickly or run.fault_may_persist
 
     def _why_not_recovered(self) -> str | None:
@@ -363,6 +381,7 @@ class Drill:
         view = context.view
         if run.spec.fault is Fault.WATCH:
             return None
+        # `maintenance.down` has the instances that count as down, for whatever reason.
         down_names = [name for name in run.instances if name in view.maintenance.down]
         if down_names:
             if context.conditions:

@@ -62,8 +62,8 @@ def preview_drill(
 ) -> DrillPreview:
     """Return the preview of the drill that `command` asks for. `views` are by service name.
 
-    Several calls with the same views can share the cache `busy_services`. Raises a CommandRefused
-    if drills are off, or if the command names an unknown drill or instance or a bad duration.
+    Several calls with the same views can share the cache `busy_services`. Raises Conflict if drills
+    are off, NotFound for an unknown drill or instance, and Invalid for a bad duration.
     """
     view = views[service_name]
     drills = view.service.drills
@@ -84,6 +84,8 @@ def preview_drill(
         except NoTarget as error:
             kind = ObstacleKind.NOT_NOW if error.is_temporary else ObstacleKind.IMPOSSIBLE
             obstacles.append(DrillObstacle(kind, str(error)))
+        # The command and svc.yml can name instances that the drill may hit even if no other
+        # instance can stand in for them.
         confirmed_names = {*command.only_copy, *drills.only_copy}
         busy_services = busy_services or safety_rules.BusyServiceCache(views)
         obstacles += _obstacles(views, service_name, spec, targets, confirmed_names, busy_services)
@@ -123,6 +125,7 @@ def _requested_spec(view: View, drills: DrillsSpec, command: RunDrill) -> DrillS
             spec = replace(spec, pod=pod_type, task="", volume="")
         spec = replace(spec, target=command.instance)
 
+    # Each kind of fault has a longest duration. `command.seconds` is 0 if the command sets none.
     limit_text = longest(spec.fault)
     limit_seconds = SECONDS.convert(limit_text) or 0
     if not 0 <= command.seconds <= limit_seconds:
@@ -170,6 +173,7 @@ def _obstacles(
 
     for name, other_view in views.items():
         for run in other_view.drill_runs:
+            # An earlier drill has failed to undo its fault, and no operator has dismissed that.
             if run.awaits_undo_by_hand:
                 text = (
                     f"the fault of the drill {run.name} of {name} is not undone (drill-not-undone)"
@@ -180,6 +184,7 @@ def _obstacles(
     yield from safety_rules.obstacles_in_other_services(
         views, service_name, spec, targets, busy_services
     )
+    # `drill_site` has facts about the scheduler's process, such as its own open problems.
     scheduler_problems = view.drill_site.troubles
     if scheduler_problems:
         text = f"the scheduler has the condition {scheduler_problems[0]}"
@@ -213,6 +218,7 @@ def _warnings(
     """Yield the facts that an operator should know before starting the drill."""
     if outage_texts:
         yield f"Clients are not served meanwhile: {outage_texts[0]}."
+    # A route is a receiver of notifications, which the scheduler's option `--notify` sets up.
     services_with_notify_route = view.drill_site.told
     needs_notification = kinds.expects_failure(spec) and drills.notification
     if needs_notification and view.service.name not in services_with_notify_route:

@@ -10,8 +10,12 @@ the executor's *report* shows the job. Each job has an end time by the executor'
 writer this is a lease that the scheduler renews, so writers stop if no scheduler runs. The end time
 0 cancels a job.
 
-The writers and their acknowledged numbers are stored in the drill's record, `context.run`. A read
-or clean-up is not stored: after a failover the next scheduler starts a new job.
+The writers are stored in the drill's record, `context.run`, each as a `ProbeWriter`. That has the
+writer's executor (`place`), the time of its last report (`heard`), and the *ranges* of consecutive
+numbers that the service has acknowledged. A read or clean-up is not stored: after a failover the
+next scheduler starts a new job.
+
+Messages to executors are rate-limited by *topic*, which is any key for "the same message".
 """
 
 from collections.abc import Hashable, Sequence
@@ -107,13 +111,14 @@ class Probe:
         has_ended = writer.ended or not self._context.remaining_tasks(executor)
         reported_at = channel.last_report_time(executor)
         state = channel.job_state(executor, writer.job)
-        # `writer.heard` is the time of the last report that the record contains.
+        # Without a new report on the job, the only possible change is that its task has ended.
         if state is None or (reported_at == writer.heard and not state.ended):
             return replace(writer, ended=True) if has_ended != writer.ended else writer
 
         if writer.ended and state.ended and writer.heard:
             # The executor still reports on other jobs. Keep the time at which this writer ended.
             reported_at = writer.heard
+        # The report's `stretches` are the acknowledged ranges, with times by the executor's clock.
         ranges = [
             WriteRange(
                 first,
@@ -187,6 +192,7 @@ class Probe:
             return
         state = context.executors.job_state(executor, writer.job)
         lease_end = context.executors.to_executor_time(executor, context.now + LEASE_SECONDS)
+        # `state.until` is the end of the lease that the executor has.
         if state is None or lease_end - state.until >= RENEW_SECONDS:
             self._send_job(writer.job, executor, drill.WRITE, lease_end, topic="write")
         elif self._sent_variables.get(writer.job) != variables:
@@ -344,15 +350,15 @@ class Probe:
         """Return the executors that can run the probe, with the best choice first.
 
         Two executors that the fault spares come first, then the executors that it hits, then the
-        rest. So the third writer runs on a target. If that target is a leader which is cut off from
-        its peers, this writer finds the writes that only the cut-off leader has acknowledged.
+        rest. So the third of the three writers runs on a target of the fault. If that target is a
+        leader which is cut off from its peers, this writer finds the writes that only the cut-off
+        leader has acknowledged.
         """
         context = self._context
         view = context.view
         pods = [pod for pod in view.pods.values() if self._can_host_probe(pod)]
-        pods.sort(
-            key=lambda pod: (pod.name in view.maintenance.down, pod.index)
-        )  # Serving ones first.
+        # The instances that are down come last.
+        pods.sort(key=lambda pod: (pod.name in view.maintenance.down, pod.index))
 
         spared = []
         hit = []

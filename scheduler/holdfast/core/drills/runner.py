@@ -9,7 +9,11 @@ hit several services. The framework queues the drills' events here, steps the co
 `DrillRunner.step`. Like a core, the runner does no input or output, and only returns effects.
 
 A core does not know its drill runs. So the runner adds the runs to the *view* of each service, the
-immutable snapshot that the API reads.
+immutable snapshot that the API reads. While a drill has taken instances down, the runner also
+blocks other deliberate stops in their services.
+
+A drill starts only after a *preview* has chosen its targets and listed its *obstacles*, the reasons
+against it. The *probe* is the test client that writes to the service during a drill.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -74,6 +78,7 @@ class DrillRunner:
         self._logs: dict[str, DrillLog] = {}
         """The recent runs, by service name. A service that never used drills has no entry."""
         self._site = DEFAULT_DRILL_SITE
+        """Facts about the scheduler's process. The event `DrillSiteChanged` brings new ones."""
         self._drill: Drill | None = None
         """The running drill, if there is one."""
         self._blocked_services: dict[str, frozenset[str]] = {}
@@ -115,6 +120,7 @@ class DrillRunner:
             return None
         for run in log.runs:
             needs_undo_command = run.spec.fault in kinds.BY_SHELL_COMMAND and run.undone_at is None
+            # In the first case the undoing has failed. In the second it has not happened yet.
             if run.awaits_undo_by_hand:
                 remedy = "Undo it by hand, and type `holdfast drill dismiss`"
             elif run.is_running and needs_undo_command:
@@ -176,7 +182,12 @@ class DrillRunner:
         self._queue.append(event)
 
     def step(self, now: float) -> Iterator[DrillOutput]:
-        """Process the queue, advance the running drill, and yield the results by service."""
+        """Process the queue, advance the running drill, and yield the results by service.
+
+        1. Handle the events, and carry out the commands of operators and of the schedules.
+        2. Step the running drill, and update what it blocks.
+        3. Yield the effects of each service, with the writes of its drill runs first.
+        """
         commands = self._process_events(now)
         scheduled_command = self._poll_schedules(now)
         if scheduled_command is not None:
@@ -350,8 +361,9 @@ class DrillRunner:
             TimelineEntryKind.BEGAN, f"the probe starts; then: {preview.description}"
         )
         if preview.obstacles:
-            # The first obstacle is UNSAFE: the service would not survive the fault. That is the
-            # drill's result, so the drill fails immediately and causes no fault.
+            # The first obstacle is UNSAFE, because any other would have refused the drill. So many
+            # instances share the host or zone that the service would not survive the fault. That is
+            # the drill's result, so the drill fails immediately and causes no fault.
             text = f"no fault was caused, because {preview.obstacles[0].text}"
             context.fail_check(DrillCheck.PLACEMENT, text)
             context.update_run(phase=DrillPhase.ENDED, ended_at=now)

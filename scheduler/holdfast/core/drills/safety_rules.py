@@ -7,9 +7,14 @@ down, the rules also protect the other services on that machine.
 
 The rules only read *views*, the immutable snapshots of the services. The preview of a drill applies
 them before the start, and `why_no_longer_safe` applies them again just before the fault. After that
-the *gate*, which permits every deliberate stop of a pod instance, makes the final decision.
+the *gate*, whose permission every deliberate stop of a pod instance needs, makes the final
+decision.
 
 A *condition* is a problem, or work under way, that the scheduler shows to operators.
+
+A rule that forbids the drill yields an *obstacle*, of one of four kinds. IMPOSSIBLE refuses the
+drill, and NOT_NOW refuses it for the moment. ONLY_COPY asks for a confirmation. UNSAFE makes the
+drill fail without causing its fault.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -159,6 +164,13 @@ def availability_obstacles(
 
     The operator has allowed the drill to hit the instances in `confirmed_names` even if no other
     instance can stand in for them.
+
+    The first of these findings counts:
+
+    1. One host or zone has more instances than the service can do without.
+    2. The targets alone exceed `max-unavailable`.
+    3. The drill would replace the only copy of some data by empty volumes.
+    4. No other instance can stand in for a target, and the operator has not confirmed that.
     """
     names = [executor.instance for executor in targets.executors]
     exceeded_budget = _exceeded_budget(view, names)
@@ -208,6 +220,7 @@ def _exceeded_budget(view: View, names: Sequence[str]) -> BudgetExceeded | None:
 
 def outages_without(view: View, names: Sequence[str]) -> list[Outage]:
     """Return the outages that clients see if these instances are down and all others serve."""
+    # The empty arguments say that no instance is down or in doubt.
     all_serving = ServingInstances(view.service, view.pods, {}, (), {})
     return [outage for outage in all_serving.outages_without(names) if outage.service_down]
 
@@ -315,10 +328,12 @@ def why_no_longer_safe(views: Mapping[str, View], service_name: str, run: DrillR
     if first_obstacle is not None:
         return first_obstacle.text
 
+    # These are the problems of the scheduler's own process, such as notifications that fail.
     scheduler_problems = view.drill_site.troubles
     if scheduler_problems:
         return f"the scheduler has the condition {scheduler_problems[0]}"
 
+    # An instance that has started on the host or in the zone meanwhile would be hit unplanned.
     if kinds.scope_of(run.spec) in (Hits.HOST, Hits.ZONE):
         for pod in _pods_at(view, run.hosts, run.zone):
             if pod.name not in run.instances and running_executor(view, pod):

@@ -75,11 +75,13 @@ def next_drill_or_reason(
     reason = "it has no drills"
     for drill_name in _least_recently_run_first(view, schedule):
         command = RunDrill(drill_name, by=BY_SCHEDULE, service=service_name)
+        # These are the reasons why the drill must not run, with the most decisive first.
         obstacles = preview_drill(views, service_name, command).obstacles
         for obstacle in obstacles:
             if obstacle.kind is ObstacleKind.NOT_NOW:
                 return obstacle.text  # The obstacle is temporary, so this drill keeps its turn.
-        # An UNSAFE drill is started so that it is recorded as failed. It causes no fault.
+        # UNSAFE means that the service would not survive the fault. Such a drill is started so that
+        # it is recorded as failed, but it causes no fault.
         if not obstacles or obstacles[0].kind is ObstacleKind.UNSAFE:
             return command
         # This drill is impossible, or needs an operator's confirmation. Try the next drill.

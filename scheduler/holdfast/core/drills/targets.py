@@ -137,6 +137,7 @@ def _choose_instances(view: View, spec: DrillSpec, candidates: Sequence[Pod]) ->
 
 
 def _choose_hosts(view: View, spec: DrillSpec, candidates: Sequence[Pod]) -> DrillTargets:
+    # The best candidate comes first. In reverse order it is written last, so it stays in the dict.
     best_candidate_on_host = {_host_of(pod): pod for pod in reversed(candidates)}
     ranked = _most_crowded_first(view, spec, candidates)
     hosts = _distinct_hosts(ranked)[: spec.count]
@@ -177,6 +178,8 @@ def _candidates(view: View, spec: DrillSpec) -> list[Pod]:
     if not pods:
         raise NoTarget(f"no instance of {spec.pod} has an agent", is_temporary=True)
 
+    # For each instance, the position of the last drill run that has hit it. The oldest run is
+    # first.
     last_hit_by_run: dict[str, int] = {}
     for position, run in enumerate(view.drill_runs):
         for name in run.instances:

@@ -4,7 +4,8 @@ A *drill* causes a fault on purpose, while the *probe*, a test client, keeps wri
 decides four of the drill's checks:
 
 - NOTICED: a *condition* (a problem that the scheduler shows to operators) has shown the fault.
-- TOLD: a receiver of notifications, reached through a *route* of `--notify`, has accepted one.
+- TOLD: a notification about the fault was delivered. The scheduler's option `--notify` sets up the
+  *routes* to the receivers.
 - OTHERS: no pod instance went down but the drill's targets.
 - GAP: writes never paused for longer than `max-gap`.
 
@@ -12,6 +13,10 @@ A check fails only if the service is to blame. If something else has spoiled the
 failover of the scheduler, the drill is *stopped* instead, and gets no verdict. Only the first
 outcome of a check counts: `pass_check` and `fail_check` do nothing if the check has an outcome.
 A drill of the kind WATCH causes no fault, and has none of these checks.
+
+The drill's record, `context.run`, has the times at which the fault was requested (`ordered_at`),
+took effect (`fault_at`), showed in a condition (`noticed_at`), and was notified (`told_at`). Each
+is None until then. `expects_failure` is False for a fault that needs no condition, such as a move.
 """
 
 from holdfast.core.conditions.codes import ERROR, INFO
@@ -77,7 +82,8 @@ class Verdict:
         context.pass_check(DrillCheck.FAULT, "the fault took effect")
 
         if run.expects_failure and run.noticed_at is None and not context.is_cut_short:
-            # `inherited` means that another scheduler has requested the fault.
+            # `inherited` means that another scheduler has requested the fault. This scheduler may
+            # then have missed the condition, so the service is not blamed, except for LOSE_MASTER.
             if context.inherited and run.spec.fault is not Fault.LOSE_MASTER:
                 context.stop_drill("the scheduler changed, and the next one has not seen the fault")
             else:
@@ -133,7 +139,8 @@ class Verdict:
         """Return how a frozen task has ended for an unrelated reason, or None if no task has.
 
         A condition then shows the task's end, and does not prove that a hanging task is noticed.
-        A kill by the task's health check, or by the drill's simulated reboot, is not unrelated.
+        Two ends are expected, and do not count: a kill by the task's health check, and the kill
+        with which a simulated reboot ends its freeze.
         """
         context = self._context
         run = context.run
@@ -217,7 +224,11 @@ class Verdict:
     # -- OTHERS -------------------------------------------------------------------------------
 
     def _check_other_instances(self) -> None:
-        """Fail the check if another instance has failed. Stop the drill if one was only stopped."""
+        """Fail the check if another instance is down, and an error condition says that it failed.
+
+        If it is down without such a condition, somebody has stopped it. That spoils the test, so
+        the drill is stopped.
+        """
         context = self._context
         run = context.run
         down_names = self._other_instances_down()

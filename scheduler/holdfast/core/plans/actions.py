@@ -7,6 +7,11 @@ The caller carries the action out, and asks again when the record has changed.
 The main rule is that live tasks which are in the way stop before anything starts. For example,
 after a change of the command of `server`, the first action stops `server`. The second action waits
 until Mesos reports the end of the task. The third action starts `server` again.
+
+Tasks with the goal FINISH or ONCE are *one-off* tasks. A *definition* is one version of svc.yml,
+and a *run* is one execution of a backup or of a custom plan. A task is `live` if it runs or is
+about to, and `uncertain` if it may still run on an unreachable agent. A live task with a
+`stop_cause` is being killed.
 """
 
 from collections.abc import Iterable, Sequence
@@ -98,7 +103,7 @@ class PlanWork:
 
     @property
     def defined_tasks(self) -> tuple[str, ...]:
-        """The names in `tasks` that `spec` has."""
+        """The names in `tasks` that `spec` has. The keys of `spec.set_ids` are all its tasks."""
         # This is read for each instance of a deployment, and `filter` is cheaper than a loop.
         return tuple(filter(self.spec.set_ids.__contains__, self.tasks))
 
@@ -114,6 +119,15 @@ def next_action(
 
     `pod` is None if the instance has no record yet. `launched_as` is the pod in the definition that
     its tasks were launched with, or None if it has no tasks.
+
+    The first case that applies decides:
+
+    1. The instance has no tasks yet: start them.
+    2. A task may run on an unreachable agent: wait for that agent.
+    3. No task needs a launch: do nothing, unless the work asks for a restart.
+    4. The running executor is too old for all tasks that need a launch: wait.
+    5. Live tasks are in the way: stop them, and wait for their end.
+    6. Otherwise start the tasks.
     """
     if pod is not None and pod.tasks_counted_as_done and not work.is_recovery:
         work = _without_spared_tasks(work, pod)
@@ -129,6 +143,7 @@ def next_action(
             return _stop_action(_tasks_to_restart(work, pod), work.restart_cause)
         return None
 
+    # An executor outlives an upgrade of the scheduler, so it may lack features that a task needs.
     missing = missing_executor_features(
         pod, launched_as, work.spec, to_launch, work.aim.run, work.is_recovery
     )
@@ -141,6 +156,7 @@ def next_action(
     before_launch = _action_before_launch(work, pod, launched_as, to_launch, missing)
     if before_launch is not None:
         return before_launch
+    # A task that is still live here is being killed. Its next launch waits for its end.
     for name in to_launch:
         task = pod.task(name)
         if task is not None and task.live:
@@ -153,12 +169,14 @@ def _without_spared_tasks(work: PlanWork, pod: Pod) -> PlanWork:
 
     The result of such a task is already in the volumes, for example after a restore.
     """
-    spared = [
+    done_without_launch = [
         name
         for name in work.defined_tasks
         if is_done_without_launch(work.spec.task(name), pod, work.aim)
     ]
-    remaining = tuple(name for name in work.tasks if pod.task(name) or name not in spared)
+    remaining = tuple(
+        name for name in work.tasks if pod.task(name) or name not in done_without_launch
+    )
     return replace(work, tasks=remaining)
 
 
@@ -169,6 +187,7 @@ def _is_settled(work: PlanWork, task: Task | None, name: str) -> bool:
     task_spec = work.spec.task(name)
     if not work.is_recovery:
         return is_done(task_spec, task, work.aim) or is_under_way(task, work.aim)
+    # For recovery, a server must be live now. A one-off task may also have finished.
     is_one_off = task_spec.goal is not Goal.RUNNING
     if is_one_off and work.aim.run and task.plan_run != work.aim.run:
         return False  # Another plan has launched the task, so this plan must launch it again.
@@ -210,7 +229,8 @@ def _action_before_launch(
 ) -> StopTasks | KeepWaiting | None:
     """Return the action for live tasks that must end before the tasks `to_launch` can start.
 
-    Return None if no further task must be stopped.
+    If the instance needs a new executor, all of its tasks stop. Otherwise the first of five
+    narrower reasons decides which tasks stop. Return None if no further task must be stopped.
     """
     executor_differs = (
         launched_as is not None and pod.has_live_tasks and _executor_differs(launched_as, work.spec)
@@ -243,6 +263,8 @@ def _stop_for_new_executor(
     launched again. If it were stopped halfway, it could leave data that nothing can use.
     """
     for task in pod.tasks:
+        # `ends` is true for a one-off task. Without a `plan_run`, the deploy plan or recovery has
+        # launched it. A paused task only sleeps.
         prepares_data = work.spec.ends(task.name) and not task.plan_run and not task.paused
         if prepares_data and task.name not in to_launch and is_under_way(task, work.aim):
             return KeepWaiting(
@@ -283,13 +305,15 @@ def _stop_after_essential_failure(
 ) -> StopTasks | None:
     """Return the stop of the work's other tasks, if recovery launches an essential task again.
 
-    A task that was launched after the failure needs no restart.
+    When an essential task fails, the other tasks of its instance restart with it. A task that was
+    launched after the failure needs no restart.
     """
     if not work.is_recovery:
         return None
     essential = [name for name in to_launch if work.spec.task(name).essential]
     if not essential:
         return None
+    # `since` is when a task entered its current state, which here is its failure.
     failed_at = max((task.since for task in pod.tasks if task.name in essential), default=0.0)
     older_tasks = [
         task
@@ -303,8 +327,11 @@ def _stop_after_essential_failure(
 def _stop_for_resource_sets(
     work: PlanWork, live_tasks: Sequence[Task], to_launch: Sequence[str]
 ) -> StopTasks | None:
-    """Return the stop of other tasks that run on a resource set which the launch needs."""
-    set_ids = work.spec.set_ids
+    """Return the stop of other tasks that run on a resource set which the launch needs.
+
+    A resource set is a named share of the instance's reservation. One task uses it at a time.
+    """
+    set_ids = work.spec.set_ids  # The id of each task's resource set, by the task's name.
     needed_sets = {set_ids[name] for name in to_launch}
     occupants = [
         task
@@ -400,6 +427,7 @@ def _start_action(
     backoff = _wait_for_backoff(work, pod, tasks, now)
     if backoff is not None:
         return backoff
+    # Without a reservation any agent will do. With one, the message names the awaited agent.
     if pod.reservation is None:
         return StartTasks(tasks)
 
@@ -408,6 +436,7 @@ def _start_action(
         return StartTasks(tasks, waits_for=f"agent {host}, which Mesos drained, is reactivated")
     if not pod.has_live_tasks:
         return StartTasks(tasks, waits_for=f"agent {host} offers its reservation again")
+    # The executor runs, so the tasks join it. But first the tasks that are being killed must end.
     for task in pod.tasks:
         if task.live and task.stop_cause and not _is_hanging_backup(work, task, now):
             return KeepWaiting("other tasks of it are being stopped")
@@ -417,7 +446,8 @@ def _start_action(
 def _is_hanging_backup(work: PlanWork, task: Task, now: float) -> bool:
     """Return whether a killed backup task has not ended in time, so that no start waits for it.
 
-    For such a task, `not_before` is the time until which other tasks wait for its end.
+    In a backup task that is being killed, `backoff_ends_at` has another meaning than usual. It is
+    the time until which other tasks wait for the task's end, or 0 if no such time is set.
     """
     is_backup = any(spec.name == task.name and spec.backup for spec in work.spec.tasks)
     return is_backup and bool(task.plan_run) and 0.0 < task.backoff_ends_at <= now

@@ -4,6 +4,9 @@ A *run* is one execution of a backup, or of its test restores. The runs of a bac
 In a run each pod instance gets a *turn*, in which its backup task is launched, and ends with a
 `BackupResult`. The API shows these results directly, and `derive_backup.py` shows them as plan
 steps.
+
+A backup can be set up so that one instance makes it for all. The other instances then have the
+result LEFT ("left to another instance"). A run may also cover only a single instance.
 """
 
 from collections.abc import Iterator, Mapping
@@ -130,27 +133,34 @@ def result_since(
     A client that waits for a run polls this. A later success counts as a success. If the instance
     had no turn in the run, its next turn counts. Return None if the run omits the instance.
 
-    A test restore of one named backup is an exception. It never counts for another run, and no
-    other run counts for it.
+    For example, `db-1` was busy during run 4, and has made a backup in run 5. The result for run 4
+    is then that backup.
+
+    A run for a single instance only counts by its own result. And a test restore of one named
+    backup never stands in for another run.
     """
-    history = results.get((log.plan, name))
+    history = results.get((log.plan, name))  # The instance's results in this plan's runs.
     run = log.run(number)  # None if the run is too old to be in the log.
     if run is not None and not run.covers(name):
         return None
-    if run is not None and run.only:
+    if run is not None and run.only:  # `only` names the single instance that the run covers.
         return run.result(history)
 
+    # A success in this run or in a later run decides.
     result = history.of_run(number) if history is not None else None
     if result is not None and result.code.is_good:
         return result
     last_success = history.good if history is not None else None
     if last_success is not None and last_success.run >= number:
         return last_success
+    # Without a result of its own, the instance gets the run's default result.
     if result is None:
         result = (
             run.result(history) if run is not None else BackupResult(number, ResultCode.SUPERSEDED)
         )
 
+    # If the instance had no turn, its next turn counts. For a run that has left the log, take the
+    # instance's last finished try. Then go through the later runs of the log.
     if run is None and result.code in _POSTPONED:
         last_try = history.last if history is not None else None
         if last_try is not None and last_try.run > number:
@@ -176,8 +186,10 @@ def step_state(
         return PlanStatus.COMPLETE, message or _RESULT_MESSAGES[ResultCode.LEFT]
     if result.code in (ResultCode.RUNNING, ResultCode.WAITING):
         return None, ""
-    if result.code is ResultCode.CANCELLED and run.rest is ResultCode.CANCELLED:
-        return PlanStatus.PENDING, message  # The run itself was cancelled.
+    # `rest` is the result that the run gives to all instances without a result of their own.
+    is_run_cancelled = run.rest is ResultCode.CANCELLED
+    if result.code is ResultCode.CANCELLED and is_run_cancelled:
+        return PlanStatus.PENDING, message
     if result.code is ResultCode.LEFT and not summary.is_over:
         return PlanStatus.COMPLETE, message
     # A client that watches a plan takes a step in ERROR for the end of the plan. So a failed step

@@ -1,6 +1,9 @@
 """Gives an operator's command the plans by name, and builds only the plans that it reads.
 
 A plan of a large service has thousands of steps, and most commands need only one plan.
+
+The built-in plans are `deploy`, `recovery` and `decommission`, which removes surplus instances.
+svc.yml adds custom plans, and the plans of its backups.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -37,6 +40,7 @@ class PlansByName(Mapping[str, Plan]):
         """The plans of svc.yml that are not built in, by name."""
 
         names = [DEPLOY, RECOVERY]
+        # The plan also stays visible while it shows instances that the current svc.yml has removed.
         if has_leaving_instance or inputs.finished.for_target(inputs.target_id).decommission:
             names.append(DECOMMISSION)
         self._names = (*names, *self._custom_specs)

@@ -3,8 +3,10 @@
 In a phase with a canary strategy, the first steps that have work are the *canaries*. Each of them
 waits until an operator releases it, and the rest of the phase follows when all are released.
 
-The canaries are stored in the plan's `PlanOverrides`. Their field `about` names the occasion for
-which they were chosen: the target definition for the deploy plan, or the run for another plan.
+The canaries are stored in the plan's `PlanOverrides`, the record of what operators have set on the
+plan, such as pauses and steps that they have forced to complete. The record's field `about` names
+the occasion for which the canaries were chosen: for the deploy plan the id of the *target* (the
+version of svc.yml that the service is to run), and for another plan the id of its run.
 """
 
 from dataclasses import replace

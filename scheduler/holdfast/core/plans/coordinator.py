@@ -15,6 +15,11 @@ The work has two stages. `WorkQueue` limits each stage to a slice of the instanc
 The *target* is the definition (the version of svc.yml) that the service is to run. *Overrides* are
 the stored instructions of operators for a plan, such as a pause. The *gate* decides whether an
 instance may be stopped on purpose. The coordinator keeps the facts in the gate up to date.
+
+Three more terms occur below. A *surplus* instance is one that svc.yml no longer asks for. Such
+instances are removed one at a time, and the next one is called `leaving`. A *leader* is an instance
+that accepts the service's writes, and an update takes it last. A `Rank` is the position of an
+instance in svc.yml.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -168,6 +173,7 @@ class PlanCoordinator:
         If the launch was a recovery, keep its phase, so that the plan still shows it afterwards.
         """
         requirement = self._results.get(name, NO_WORK).requirement
+        # Only a launch by recovery has None as its run. The deploy plan has "".
         is_recovery = requirement is not None and requirement.run is None
         if not is_recovery:
             return
@@ -213,7 +219,10 @@ class PlanCoordinator:
         )
 
     def renew_overrides(self, now: float) -> None:
-        """Adapt the stored order of the update, and the overrides, to a new target or a new run."""
+        """Adapt the stored order of the update, and the overrides, to a new target or a new run.
+
+        The *canaries* are the first steps of a phase, which wait until an operator releases them.
+        """
         # Leaders move to the end first, so that they are not chosen as canaries.
         self._put_leaders_last(now)
         for spec in self._plan_specs:
@@ -224,9 +233,8 @@ class PlanCoordinator:
     def _put_leaders_last(self, now: float) -> None:
         """Store which instances the update takes last, because they accept the service's writes."""
         ledger = self._ledger
-        weights = (
-            self._gate.leaders.current_roles.stop_weights
-        )  # It has the instances that lead or may lead.
+        # A weight for each instance that leads or may lead. A higher weight is updated later.
+        weights = self._gate.leaders.current_roles.stop_weights
         can_update_leaders = bool(weights) and ledger.deployed_config_id is not None
         has_stored_order = bool(ledger.update_order.last)  # It may be for a previous target.
         if not can_update_leaders and not has_stored_order:
@@ -322,6 +330,8 @@ class PlanCoordinator:
             changed_types = queue.take_changed_types()
             if changed_types:
                 # These instances wait for the end of other tasks, which may have come by now.
+                # Those tasks are the ones from before a replacement, and writers to the same
+                # volumes.
                 queue.enqueue(self._start_order.waiting_instances(changed_types))
                 queue.enqueue(self._waiters.for_writers)
         return was_removed
@@ -337,16 +347,21 @@ class PlanCoordinator:
             self.queue.requeue(self._ledger.index.instances_on_agent(agent_id))
 
     def _wake_instances(self, now: float) -> None:
-        """Queue each instance whose record has changed, or whose wait may be over."""
+        """Queue each instance whose record has changed, or whose wait may be over.
+
+        `requeue` sends an instance through both stages. `enqueue` only asks for a new decision.
+        """
         gate = self._gate
         queue = self.queue
         was_reconciled = gate.is_reconciled
         gate.is_reconciled = gate.freshness.is_fully_reconciled(now)
         if gate.is_reconciled and not was_reconciled:
             queue.enqueue(self._waiters.for_other_instances)
+        # An echo is an answer of the master which proves that all status updates have arrived.
         queue.enqueue(self._waiters.released_by_echo(now))
         queue.requeue(self._alarms.take_due(now))
         queue.requeue(self._headroom.take_changed(now))
+        # A disruption check is the service's own test of whether an instance may stop now.
         queue.requeue(gate.disruption_checks.take_due(now))
         queue.collect_changes()
 
@@ -376,20 +391,20 @@ class PlanCoordinator:
         self.queue.enqueue(names)
         self._update_progress(self._inputs, wanted_names)
         failures_changed = self._update_down_and_failing(names, now)
-        if (
-            self._gate.leaders.current_roles.by_endpoint
-        ):  # Only a service with leaders needs the due stops.
+        has_leaders = bool(self._gate.leaders.current_roles.by_endpoint)
+        if has_leaders:
             self._due_stops.refresh(wanted_names)
         if failures_changed:
             self.queue.enqueue(self._waiters.for_other_instances)
         return was_removed
 
     def _stop_what_is_unneeded(self, names: Iterable[str], leaving: Pod | None, now: float) -> bool:
-        """Stop unplanned tasks in these instances. Return True if `leaving` was removed."""
+        """Stop tasks that no plan has, and work on `leaving`. Return True if that is removed."""
         if leaving is None:
             self._stopper.stop_unplanned_tasks(names, now)
             return False
-        phase = decommission_phase(self.plan_inputs(now), leaving)  # This needs the record.
+        # The phase is derived first, because the removal deletes the instance's record.
+        phase = decommission_phase(self.plan_inputs(now), leaving)
         self._stopper.stop_unplanned_tasks(names, now)
         was_removed = self._stopper.decommission(leaving, now)
         if was_removed:
@@ -430,6 +445,7 @@ class PlanCoordinator:
             self.requirements.pop(LEAVING_RANK, None)
 
         decided: list[str] = []
+        # The queue also releases the instances that wait in its `stop_line` for their turn to stop.
         may_stop = partial(self._waiters.may_stop, now=now)
         for rank, name in self.queue.take_for_decision(self._gate.down.by_type, may_stop):
             self._renew_decision(rank, name, now)
@@ -462,13 +478,18 @@ class PlanCoordinator:
             self.requirements[rank] = result.requirement
 
     def _decide(self, rank: Rank, name: str, now: float) -> WorkResult:
-        """Carry out the next action. Return why the instance waits, and any requirement."""
+        """Carry out the next action. Return why the instance waits, and any requirement.
+
+        The plans only work on the instance if Holdfast runs it, and if it is not kept stopped for a
+        move or for the maintenance of its host.
+        """
         pod = self._ledger.pods.get(name)
         # From this time on, an instance that stays down counts as being in a crash loop.
         crash_loop_from = old_definition_deadline(self._ledger, pod) if pod is not None else None
         self._alarms.set(name, next_alarm(pod, now, crash_loop_from))
 
-        why_foreign = why_not_ours(self._ledger, pod)  # Another scheduler may still run it.
+        # During an adoption, dcos-commons or Marathon may still run the instance.
+        why_foreign = why_not_ours(self._ledger, pod)
         if why_foreign:
             return WorkResult(WaitReason(f"it {why_foreign}"))
         if rank != LEAVING_RANK and pod is not None:
@@ -476,9 +497,8 @@ class PlanCoordinator:
             if kept_stopped is not None:
                 return kept_stopped
 
-        self._headroom.stop_waiting(
-            name
-        )  # The gate registers the instance again if it still needs room.
+        # The gate registers the instance again if it still needs more resources on its agent.
+        self._headroom.stop_waiting(name)
         shares = self._shares(rank, name, now)
         result = self._job_runner.run_jobs(rank, name, pod, shares, now)
         if crash_loop_from is not None and crash_loop_from <= now:
@@ -496,13 +516,21 @@ class PlanCoordinator:
         return replace(result, reason=replace(result.reason, text=text))
 
     def _shares(self, rank: Rank, name: str, now: float) -> list[PlanShare]:
-        """Return each plan's steps for the instance, and which of them may be worked on now."""
+        """Return each plan's steps for the instance, and which of them may be worked on now.
+
+        A failing instance may be updated before its turn (`comes_first`). In two cases only the
+        plan `recovery` may work on the instance:
+
+        - Its new volumes are still being filled, after a replacement or during a restore.
+        - It is down but does not come first, and the target's image was not checked in its
+          registry.
+        """
         ledger = self._ledger
         pod = ledger.pods.get(name)
         if rank == LEAVING_RANK:
             return [decommission_share(ledger, self._inputs, pod)] if pod is not None else []
         pod_type, index = type_and_index(name)
-        has_backup_turn = name in ledger.turns
+        has_backup_turn = name in ledger.turns  # A backup task is due or runs in the instance.
         if not has_backup_turn and not self._progress.has_work(pod_type, index):
             return []
 

@@ -3,13 +3,15 @@
 As in dcos-commons, a plan has phases, a phase has steps, and a step brings some tasks of one pod
 instance to their goal. Plans are not stored. They are pure functions of `PlanInputs`: the *target*
 (the version of svc.yml that the service is to run), the records of the instances, and the
-*overrides* of operators (pauses, steps that were forced to complete, and released canaries).
+*overrides* of operators: pauses, steps that were forced to complete, and released *canaries*. Those
+are the first steps of a phase, which wait for an operator.
 
 - The *deploy plan* brings each instance to the target. It installs the service, and updates it.
 - A *custom plan* is any other plan of svc.yml. It does nothing until a *run* of it is started.
 
-The plans for recovery, decommission and backups have their own modules, and `derive_all.py` puts
-all plans together.
+An update stops by itself when a task keeps failing with the new definition. This module detects
+that, and has the messages for stopped and paused plans. The plans for recovery, decommission and
+backups have their own modules, and `derive_all.py` puts all plans together.
 """
 
 import shlex
@@ -118,6 +120,7 @@ def deploy_overrides(inputs: PlanInputs) -> PlanOverrides:
     Pauses outlast a change of the target. Forced steps and canaries do not.
     """
     overrides = inputs.plan_overrides.get(DEPLOY, PlanOverrides(DEPLOY))
+    # `about` is the id of the definition for which the forced steps and canaries were stored.
     if overrides.about == inputs.target_id:
         return overrides
     return PlanOverrides(DEPLOY, interrupted=overrides.interrupted, phases=overrides.phases)
@@ -205,6 +208,7 @@ def last_indexes(inputs: PlanInputs, phase: PhaseSpec) -> list[int]:
 
 def custom_specs(service: ServiceSpec) -> list[PlanSpec]:
     """Return the plans of svc.yml that have runs: custom plans and the plans of backups."""
+    # svc.yml's plan `replace` is no plan of its own. Recovery runs its steps after a replacement.
     return [spec for spec in service.plans if spec.name not in (UPDATE, REPLACE_PLAN, *BUILT_IN)]
 
 
@@ -215,7 +219,7 @@ def custom_overrides(overrides: Mapping[str, PlanOverrides], plan_name: str) -> 
 
 def is_backup_plan(spec: PlanSpec) -> bool:
     """Return whether the plan makes a backup, or test restores of a backup."""
-    # Only the phases of these plans go on past an instance that fails.
+    # `passes` means that a phase goes on past an instance that fails. Only these plans have that.
     return any(phase.passes for phase in spec.phases)
 
 
@@ -280,6 +284,7 @@ def instance_steps(
     instance = f"{phase.pod}-{index}"
     pod = inputs.pods.get(instance)
     canaries = overrides.canaries.get(phase.name)
+    # If the instance was completely deployed with an equal definition, those tasks stay done.
     already_deployed: Collection[str] = ()
     if pod is not None and pod.deployed_config_id and aim.same_config(pod.deployed_config_id):
         already_deployed = inputs.deployed_tasks(pod)
@@ -287,6 +292,7 @@ def instance_steps(
         name = step_name(instance, tasks)
         status = step_status(spec, pod, tasks, aim, already_deployed, inputs.now)
         status = prepared_if_awaiting_offer(inputs, instance, tasks, status)
+        # `overrides.done` has the steps that the current run of a custom plan has completed.
         key = (phase.name, name)
         if status is PlanStatus.COMPLETE or key in overrides.forced or key in overrides.done:
             yield Step(name, instance, tasks, PlanStatus.COMPLETE)
@@ -332,6 +338,7 @@ def find_recovery_pause(overrides: PlanOverrides | None, name: str) -> tuple[str
         return ()
     if overrides.interrupted:
         return (RECOVERY,)
+    # A phase of the recovery plan is named like `db-0:[server]`, `replace db-0` or `restore db-0`.
     replacement_phases = (f"{REPLACE_PLAN} {name}", f"{RESTORE} {name}")
     for phase in sorted(overrides.phases):
         if phase.startswith(f"{name}:") or phase in replacement_phases:

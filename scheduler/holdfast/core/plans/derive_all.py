@@ -2,6 +2,9 @@
 
 This inspects every pod instance, so it is mainly for the API. For its decisions, the coordinator
 uses `progress.py`, which keeps the same steps up to date one instance at a time.
+
+`deploy` installs and updates the service, `recovery` restarts failed tasks, and `decommission`
+removes surplus instances. The other plans are the custom plans and the backups of svc.yml.
 """
 
 from dataclasses import replace
@@ -54,9 +57,12 @@ def _with_turn_messages(plan: Plan) -> Plan:
     if plan.interrupted:
         return plan
     phases = []
-    for_later_phases = ""  # The message about the first waiting step.
+    # The message for the pending steps of later phases. It is "" until a waiting step is found,
+    # which is a step that has a message of its own.
+    for_later_phases = ""
     for phase in plan.phases:
         steps = []
+        # The same for the rest of this phase. A step only delays its own phase if that is serial.
         for_this_phase = for_later_phases
         for step in phase.steps:
             if for_this_phase and step.status is PlanStatus.PENDING and not step.message:

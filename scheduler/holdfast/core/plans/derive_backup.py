@@ -28,6 +28,7 @@ def backup_plan(inputs: PlanInputs, spec: PlanSpec) -> Plan:
     """Return the plan that shows the latest run. Before the first run, all steps are PENDING."""
     (phase_spec,) = spec.phases
     pod_spec = inputs.service.pod(phase_spec.pod)
+    # Each instance has the same single step, with the backup task.
     (tasks,) = phase_spec.steps_of(pod_spec, 0)
     task_name = tasks[0]
     names = [f"{pod_spec.type}-{index}" for index in range(pod_spec.count)]
@@ -39,7 +40,7 @@ def backup_plan(inputs: PlanInputs, spec: PlanSpec) -> Plan:
         if run is not None and run.covers(name):
             results[name] = run.result(inputs.results.get((spec.name, name)))
     _, backup_spec = inputs.service.backups[task_name]
-    # With `member`, the backup of one instance has the data of all instances.
+    # With the option `member` in svc.yml, the backup of one instance has the data of all.
     summary = summarize_run(results, for_all=bool(backup_spec.member))
 
     steps = []
@@ -51,6 +52,7 @@ def backup_plan(inputs: PlanInputs, spec: PlanSpec) -> Plan:
             status, message = PlanStatus.COMPLETE, f"it is not in run {run.number}"
         else:
             status, message = step_state(run, results[name], summary)
+        # None means that the result does not decide: the instance has its turn, or waits for it.
         if status is None:
             status, message = _state_of_open_step(inputs, spec.name, name, task_name, results[name])
         steps.append(Step(step_name(name, tasks), name, tasks, status, message))
@@ -83,7 +85,8 @@ def _state_of_open_step(
         # During an adoption, dcos-commons or Marathon may still run the instance.
         condition = "serves again" if pod is None or is_ours(pod) else "is adopted"
         return PlanStatus.DELAYED, f"it has its turn when {name} {condition}"
-    # The server was stopped for a backup that then failed, so the schedule spares it for a while.
+    # `in_vain` counts how often in a row the server was stopped for a backup that then failed. The
+    # schedule does not stop it again before the time `rests_until`.
     if history is not None and inputs.now < history.rests_until and history.in_vain:
         return PlanStatus.PENDING, "the schedule does not stop it again so soon after a failure"
     return PlanStatus.PENDING, ""
@@ -99,6 +102,7 @@ def _state_during_turn(
     status = turn_status(inputs.spec_of(pod), pod, task_name, task_run)
     message = inputs.reasons.get(pod.name, "") if status is not PlanStatus.STARTED else ""
     task = pod.task(task_name)
+    # The same task is also launched to check in advance that the backup's repository works.
     if task is not None and task.live and is_check(task.plan_run):
         message = "its repository is checked first, while it serves"
     if status is PlanStatus.PENDING:

@@ -24,6 +24,7 @@ from holdfast.service.model import PodSpec, ServiceSpec, Strategy
 def decommission_plan(inputs: PlanInputs) -> Plan:
     """Return the plan with the instances that were removed, and then those that are to go."""
     overrides = inputs.plan_overrides.get(DECOMMISSION, PlanOverrides(DECOMMISSION))
+    # Removed instances have no record any more. Their phases are remembered only to be shown.
     phases = list(inputs.finished.for_target(inputs.target_id).decommission)
     for pod in surplus_instances(inputs.service, inputs.pods):
         phases.append(decommission_phase(inputs, pod))
@@ -63,7 +64,9 @@ def leaving_steps(
 
     A step may start a server (goal RUNNING) because a later one-off task needs it. Such a step
     counts as complete once the one-off tasks of this step and of all later steps have finished,
-    even if the server has ended since. `spec_of` returns the pod that an instance was launched as.
+    even if the server has ended since. For example, with the steps `[server]` and `[drain]`, both
+    are complete when `drain` has finished. `spec_of` returns the pod that an instance was launched
+    as.
     """
     if not pod.tasks:
         return

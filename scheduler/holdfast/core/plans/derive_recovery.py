@@ -6,8 +6,9 @@ plan is responsible for them. It has one phase for each pod instance that needs 
 - An instance that was replaced, or is restored from a backup, has new volumes. If these must be
   filled in several steps, or by svc.yml's plan `replace`, the phase has those steps.
 - An instance with failed tasks has one step, which launches them again.
-- An instance with a pending restart, as after the replacement of a peer, has one step until its
-  tasks are stopped. After that it counts as an instance with failed tasks.
+- An instance that still runs but must restart (`pending_restart`), for example because a peer was
+  replaced, has one step until its tasks are stopped. After that it counts as an instance with
+  failed tasks.
 """
 
 from collections.abc import Iterable, Mapping
@@ -59,13 +60,17 @@ def recovery_plan(inputs: PlanInputs, open_phases: Mapping[str, Phase] | None = 
         phase = open_phase or finished.get(name)
         if phase is not None:
             phases.append(phase)
+    # These paused phases have no work.
     for name in sorted(paused_names - {phase.name for phase in phases}):
         phases.append(Phase(name, Strategy.SERIAL, (), interrupted=True))
     return Plan(RECOVERY, Strategy.PARALLEL, tuple(phases), interrupted=overrides.interrupted)
 
 
 def recovery_phase(inputs: PlanInputs, name: str) -> Phase | None:
-    """Return the phase of an instance that svc.yml asks for, or None if it needs no recovery."""
+    """Return the phase of an instance that svc.yml asks for, or None if it needs no recovery.
+
+    The three cases in the module's docstring are tried in that order.
+    """
     pod = inputs.pods.get(name)
     if pod is None:
         return None
@@ -116,7 +121,7 @@ def _tasks_to_recover(inputs: PlanInputs, pod: Pod) -> tuple[str, ...]:
     """
     not_redone: list[str] = []
     if pod.deployed_config_id is not None:
-        # Spared tasks count as done without a launch.
+        # Some tasks count as done without a launch, such as those that the plan `replace` omits.
         done = {task.name for task in pod.tasks if task.goal_reached_under is not None}.union(
             pod.tasks_counted_as_done
         )
@@ -124,6 +129,7 @@ def _tasks_to_recover(inputs: PlanInputs, pod: Pod) -> tuple[str, ...]:
             if name not in done and name in inputs.deployed_tasks(pod):
                 not_redone.append(name)
     failed: tuple[str, ...] = ()
+    # A task is available if it runs, and has been ready for long enough.
     if not all(task.available for task in pod.tasks):
         planned = any_plan_tasks(inputs.service, pod.type, pod.index)
         failed = tasks_to_recover(inputs.spec_of(pod), pod, planned, forced_tasks(inputs, pod))

@@ -65,6 +65,7 @@ class DueStops:
 
     def _reasons_to_stop(self, pod: Pod) -> Iterator[StopAction]:
         """Yield each reason for which a leader must wait for the stop of this instance."""
+        # Nobody waits for an instance that is down, or is being stopped already.
         if not pod.has_live_tasks or pod.stops_serving or self._down.is_not_serving(pod.name):
             return
         if pod.reservation is not None and pod.reservation.hostname in self._ledger.cordons:
@@ -73,8 +74,9 @@ class DueStops:
         if self._progress.is_next_to_deploy(pod.type, pod.index):
             yield StopAction.UPDATE
         if pod.pending_restart is not None:
-            # The resize of a leader waits for each pending restart. Other restarts of a leader do
-            # not wait for a resize, because a resize may wait for free space for ever.
+            # The instance must restart, to resize a volume or for another reason. A leader that
+            # stops for a resize waits for it in both cases. A leader that restarts for another
+            # reason does not wait for a resize, which may lack free space for ever.
             yield StopAction.RESIZE
             if pod.pending_restart.code not in RESIZE_CODES:
                 yield StopAction.PENDING_RESTART

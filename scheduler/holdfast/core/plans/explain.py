@@ -1,11 +1,14 @@
 """Explains to operators why pod instances wait, for `holdfast explain` and the steps of plans.
 
-`WaitingInstances` records the coordinator's reason for each waiting instance, and the *refusals*:
-for each agent, the first rule that has kept the instance from using the agent's offer.
+The *coordinator* decides the next action of each instance. If that is a launch, it makes a
+*requirement*, which waits for an offer. `WaitingInstances` records the coordinator's reason for
+each waiting instance, and reports the requirements so that offers are revived. It also records the
+*refusals*: for each agent, the first rule that has kept the instance from using the agent's offer.
 
 The core builds an immutable *view* of the service for the API. Most views are never read, and a
 service may have thousands of instances. So the other classes here are lazy, read-only mappings over
 a snapshot. They compose a text only when the API reads it, which may happen in another thread.
+`Explanations` is the main one. It adds what `AbsentAgents` knows about agents that make no offers.
 """
 
 from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping, Sequence
@@ -100,6 +103,7 @@ class WaitingInstances:
         refusals = previous.refusals if previous is not None else _NO_REFUSALS
         needs_resources = requirement is not None or result.reason.needs_room
         tasks = requirement.tasks if requirement is not None else ()
+        # The wait for an offer keeps its start time as long as it is about the same tasks.
         if not tasks:
             since = result.reason.since
         elif previous is not None and previous.tasks == tasks and previous.since:
@@ -112,17 +116,19 @@ class WaitingInstances:
         if requirement is None:
             self._demand.set_need(name, None)
             return
-        # A new key causes a REVIVE. So the key changes with each launch, and with the reason.
+        # `OfferDemand` sends a REVIVE when the key of an instance's need changes. A new launch or a
+        # new reason may make declined offers useful, so both are part of the key.
         pod = self._ledger.pods.get(name)
         last_launch = max((task.launched_at for task in pod.tasks), default=0.0) if pod else 0.0
         key = f"{name} {','.join(tasks)} @{last_launch}: {result.reason.text}"
-        # An instance with replicated volumes may be failing over to another agent.
+        # The need is urgent if any agent can attach the volumes: the instance may be failing over.
         self._demand.set_need(name, key, urgent=requirement.spec.data_outlives_agent)
 
     def record_refusals(self, refusals_by_instance: Mapping[str, Refusals]) -> None:
         """Add the refusals from the latest offers to the entries of the waiting instances."""
-        # Thousands of instances may share one old and one new mapping, and then share the merged
-        # mapping too. The value also holds the old mapping, so that its `id` is not reused.
+        # Thousands of instances may have the same two objects as their old and new refusals. Each
+        # such pair is merged only once, and cached by the `id` of both. The cache also keeps the
+        # old object alive, because Python could otherwise give its `id` to another object.
         cache: dict[tuple[int, int], tuple[Refusals, Refusals]] = {}
         for name, new in refusals_by_instance.items():
             entry = self._entries.get(name)
@@ -223,10 +229,11 @@ class AbsentAgents:
             is_gone = any(task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks)
             if pod.reservation is not None and not is_gone:
                 reservations[name] = pod.reservation
+        # Rules such as `hostname:UNIQUE` depend on where the other instances of the type are.
         peers = PeerLocations(
             {name: at for name, at in reservations.items() if type_of(name) == pod_type}
         )
-        # A host may be back under another agent id.
+        # A host counts as reachable if any of its agent ids is: it may be back under a new id.
         reachable_hosts = {
             reservation.hostname
             for reservation in reservations.values()
@@ -286,7 +293,8 @@ class Explanations(Mapping[str, Explanation]):
     def _explain_placement(self, name: str, offer_refusals: Refusals) -> Explanation:
         """Explain why an instance without a reservation finds no agent.
 
-        The result has a suffix for the reason, and the refusals including unreachable agents.
+        The `reason` of the result is only a suffix, which the caller appends to the instance's
+        reason. Its `agents` are the refusals of the offers, and those of the unreachable agents.
         """
         refusals = dict(offer_refusals)
         allowed_hosts = []
@@ -350,9 +358,10 @@ def describe_down_instances(
     The phrases complete the reason "at most 1 may be down at a time, and ...". Two are needed,
     because one of them may be the waiting instance itself.
 
-    `down` has the names by pod type. `serves` has those that are really down, with True if they
-    already serve again. The others only count as down because of their agent. `silent_agents` has
-    the ids of the agents that Mesos reports nothing about.
+    `down` has, by pod type, the names of all instances that count against `max-unavailable`. The
+    keys of `serves` are those that have really been down. Its value is True if the instance serves
+    again, but not for long enough yet. The other instances count only because of their agent: it is
+    in maintenance, or Mesos reports nothing about it (its id is in `silent_agents`).
     """
 
     def describe(name: str) -> str:

@@ -4,11 +4,12 @@ An instance that is down counts against `max-unavailable`, so the update may be 
 instances before it. And the new definition may be the fix that the instance needs.
 
 So an update begins with instances in a crash loop: those that crashed twice in a row, or have not
-become ready for five minutes. It does not begin with such an instance in these cases:
+become ready for five minutes. It also begins with a leader that runs but is not ready. It does not
+begin with a failing instance in these cases:
 
 - The new definition has made another instance fail.
 - The plan is paused.
-- The instance is a canary that waits for an operator.
+- The instance is a canary, which is a first step of its phase that an operator must release.
 - The phase of the instance comes later.
 
 Then the instance restarts with its old definition, and `holdfast explain` says why. `pod restart`
@@ -50,7 +51,9 @@ class FailingFirst:
         The deploy plan itself then checks pauses, canaries and the order of its phases.
         """
         if not self._gate.down.is_not_serving(pod.name):
-            # A leader is usually updated last. But while it is unready, no other instance can stop.
+            # The instance runs. If it is the leader, which accepts the service's writes, it is
+            # usually updated last. But an unready leader counts as down, so the others would wait
+            # for it.
             is_updated_last = pod.name in self._ledger.updated_last
             return is_updated_last and self._is_unready_among_ready(pod, now)
         if has_never_come_up(self._ledger, pod):
@@ -58,7 +61,8 @@ class FailingFirst:
         is_in_crash_loop = is_old_definition_failing(self._ledger, pod, now)
         if not is_in_crash_loop:
             return False
-        # The instance has run well before. It keeps its definition while the new one fails too.
+        # The instance has run well before. It keeps its definition while the new definition makes
+        # another instance fail. That can change, so ask for a new decision when it does.
         self._waiters.for_other_instances.add(pod.name)
         return self._gate.update_failure_of_other(pod.name) is None
 
@@ -82,7 +86,7 @@ class FailingFirst:
         if runs_target:
             return None
 
-        # This is the deploy plan with only the steps of this instance.
+        # The deploy plan with only this instance's steps, and the steps that may be worked on now.
         plan, candidates = self._progress.shares(pod.type, pod.index, out_of_turn=True)[0]
         open_phases = [phase for phase in plan.phases if phase.status is not PlanStatus.COMPLETE]
         if not open_phases:
@@ -93,7 +97,7 @@ class FailingFirst:
         if pause is not None:
             return pause.text
         phase = open_phases[0]
-        if any(step.held for step in phase.steps):
+        if any(step.held for step in phase.steps):  # A held step is a canary that waits.
             resume = shlex.join(("holdfast", "plan", "resume", plan.name, phase.name))
             return f"it waits as a canary until you type `{resume}`"
         return f"phase {phase.name} of the update comes later"

@@ -6,6 +6,10 @@ instance waits, and operators see the reason of the first job.
 
 Each stop needs the permission of the *gate*, which applies rules such as `max-unavailable`. A
 permitted stop is stored at once. A launch needs an offer, so the runner only returns a requirement.
+
+Before any job, `keep_stopped` checks whether the instance must stay down because it is being moved
+to another agent, or because its host is in maintenance. A *surplus* instance, which svc.yml no
+longer asks for, only has the jobs of the plan `decommission`.
 """
 
 from collections.abc import Iterable, Sequence
@@ -85,10 +89,18 @@ class JobRunner:
         """Carry out the first possible action. Return why the instance waits, and any requirement.
 
         `shares` has each plan's steps for the instance. `pod` is None if it has no record yet.
+
+        Each job has a next action:
+
+        - A wait, or a stop or start that is denied, gives a reason. The next job is then tried.
+        - A permitted stop ends the search.
+        - A permitted start ends it too. A later job may supply a fallback (see `_with_fallback`).
         """
         first_reason: WaitReason | None = None
         jobs = jobs_of(self._ledger, name, shares)
         if shares and rank != LEAVING_RANK:
+            # After lost records were rebuilt, no server may start or stop until an operator has
+            # confirmed svc.yml. Only backups that leave the servers running may go on.
             why = why_definition_unconfirmed(self._ledger, pod)
             if why is not None:
                 first_reason = WaitReason(why)
@@ -105,6 +117,7 @@ class JobRunner:
                 action = self._wait_of_leaving_step(job, pod, action) or action
 
             if isinstance(action, KeepWaiting):
+                # A wait with a known end (`until`) is the backoff of a failed task.
                 hint = _SKIP_STEP_HINT.format(name) if rank == LEAVING_RANK and action.until else ""
                 first_reason = first_reason or WaitReason(action.reason + hint, action.until)
             elif isinstance(action, StopTasks):
@@ -117,6 +130,8 @@ class JobRunner:
                 result = self._starter.request_start(job, name, pod, action, now)
                 if result.requirement is None:
                     first_reason = first_reason or result.reason
+                # No fallback applies without a later job, to a new instance, or to tasks that join
+                # a running executor.
                 elif job is jobs[-1] or pod is None or action.join:
                     return result
                 else:
@@ -126,6 +141,7 @@ class JobRunner:
                     )
                     return replace(result, requirement=wanted)
 
+        # No job has acted. Show the first reason that there is, if any.
         return WorkResult(
             first_reason
             or self._stopper.why_unneeded_tasks_run(name)
@@ -141,9 +157,11 @@ class JobRunner:
         """
         move = self._ledger.moves.get(pod.name)
         if move is not None and move.phase is MovePhase.STOPPED:
+            # A move copies nothing if the new agent can attach the same replicated volumes.
             until = "it has moved" if move.only_reattaches(pod) else "it is copied"
             return WorkResult(WaitReason(f"it is stopped until {until} to {move.target_host}"))
 
+        # `cordons` has the hosts that an operator has put into maintenance.
         reservation = pod.reservation
         if reservation is None or reservation.hostname not in self._ledger.cordons:
             return None
@@ -173,7 +191,8 @@ class JobRunner:
         pod = request.pod
         may_lead = pod.name in self._gate.leaders.current_roles.stop_weights
         if may_lead:
-            # A leader stops after the other instances that must stop for the same reason.
+            # The leader accepts the service's writes. So that the lead changes only once, it stops
+            # after the other instances that must stop for the same reason.
             request.due_to_stop = self._due_stops.instances_due(pod.type, request.action)
         denial = self._gate.check_stop(request, now)
         if denial is not None:
@@ -190,12 +209,14 @@ class JobRunner:
     ) -> KeepWaiting | None:
         """Return a wait if another operation blocks the decommission job. Otherwise return None.
 
-        A server that has run before may always start again.
+        The job's one-off tasks may hand the instance's data over, which must not overlap with some
+        other operations. A job that only restarts servers which have run before never waits.
         """
         tasks = action.tasks if isinstance(action, StartTasks) else job.work.defined_tasks
         if all(pod.task(name) and not job.work.spec.ends(name) for name in tasks):
             return None
-        # A replacement or restore is no obstacle here. `decommission_share` has put it first.
+        # A replacement or restore of this instance is no obstacle. While one is under way,
+        # `decommission_share` gives the instance the jobs of recovery instead of this one.
         why = why_blocked(self._ledger, Activity.LAST_STEPS, pod.name, ignored=NEW_DATA_ACTIVITIES)
         return KeepWaiting(f"plan {DECOMMISSION} waits: {why}") if why else None
 

@@ -10,6 +10,11 @@ steps, and the *candidates* among them, which may be worked on now. The output i
 - The deploy plan comes first, and recovery comes before custom plans. But if a custom plan needs a
   task or resource set that recovery needs too, the custom plan comes first. For example, it has
   stopped a server to run a repair on the server's resources. Recovery would undo that stop.
+
+The module also builds the shares of backups and of the plan `decommission`, and says when a pause
+or a rebuild of lost records keeps the plans from an instance. The *ledger* has the service's
+records, and the *target* is the version of svc.yml that the service is to run. A *resource set* is
+a named part of an instance's reservation, which one task uses at a time.
 """
 
 from collections.abc import Container, Mapping, Sequence, Set
@@ -123,6 +128,7 @@ class PlanJob:
     def requirement(self, name: str, start: StartTasks) -> Requirement:
         """Return the launch of these tasks in the instance `name`, to be matched with offers."""
         run: str | None = self.work.aim.run
+        # In a requirement, the run "" is that of the deploy plan, and None means "unchanged".
         if self.work.is_recovery and not run:
             run = None  # A recovered task stays in the run that has launched it before.
         return Requirement(
@@ -138,7 +144,12 @@ class PlanJob:
 
 
 def jobs_of(ledger: Ledger, name: str, shares: Sequence[PlanShare]) -> list[PlanJob]:
-    """Return the jobs that the plans have for the instance, the most urgent first."""
+    """Return the jobs that the plans have for the instance, the most urgent first.
+
+    1. Collect the candidates that need an action.
+    2. Find out which plan holds each lock, and which locks each candidate needs.
+    3. Sort the candidates by priority, and drop those that need a lock of another plan.
+    """
     candidates = []
     for plan, steps in shares:
         for step in steps:
@@ -174,7 +185,9 @@ def jobs_of(ledger: Ledger, name: str, shares: Sequence[PlanShare]) -> list[Plan
             return _DEPLOY_PRIORITY
         if plan_name in BUILT_IN:
             return _RECOVERY_PRIORITY
-        # A command or a backup waits for the check of a repository, and a server may never start.
+        # A check of a backup's repository goes before recovery. A command or a backup waits for its
+        # result, and recovery may try for ever to start a failing server. `is_check` takes the name
+        # of a run, which is PLAN/NUMBER.
         is_repository_check = is_check(f"{plan_name}/")
         if is_repository_check or locks & recovery_locks:
             return _BEFORE_RECOVERY_PRIORITY
@@ -197,7 +210,8 @@ def _make_job(
     step: Step,
 ) -> PlanJob:
     """Return the job for one step of a plan."""
-    # An instance usually keeps its definition until the deploy plan reaches it.
+    # An instance keeps its definition until the deploy plan reaches it. The other three cases are
+    # instances for which the deploy plan cannot do that, so they get the target from this job.
     gets_target = (
         plan_name == DEPLOY
         or is_being_filled
@@ -207,10 +221,12 @@ def _make_job(
     config_id = ledger.config_for(pod, gets_target)
 
     overrides = ledger.plan_overrides.get(plan_name) or _empty_overrides(plan_name)
+    # The launched tasks are marked with their run. It is "" for the deploy plan and for recovery.
     run = DECOMMISSION_PLAN if plan_name == DECOMMISSION else ""
     parameters: Mapping[str, str] = {}
     if plan_name not in BUILT_IN:
-        # The turn of an instance in a backup brings its own run and parameters.
+        # A *turn* is a backup's request to launch its task in this instance. It brings its own run
+        # and parameters. For a custom plan, both are in the overrides that operators have stored.
         turn = ledger.turn_of(step.pod, step.tasks[0]) if step.tasks else None
         if turn is not None and turn.plan == plan_name:
             run = turn.run
@@ -232,7 +248,10 @@ def _make_job(
 
 
 def _is_never_deployed(ledger: Ledger, pod_type: str, index: int, plan_name: str) -> bool:
-    """Return whether the plan starts by triggers, and the deploy plan never visits the instance."""
+    """Return whether the plan starts by itself, and the deploy plan has no task for the instance.
+
+    Nothing else would ever give such an instance a new definition.
+    """
     return plan_name in ledger.trigger_records and not planned_tasks(
         ledger.service, pod_type, index
     )
@@ -267,6 +286,13 @@ def _find_lock_holders(
     If several plans qualify for a lock, the first plan gets it, and recovery comes last. `starting`
     has the live tasks that have not reached their goal yet. While the instance `is_being_filled`,
     the statuses of other plans' steps only reflect the work of recovery, so they lock nothing.
+
+    A plan takes locks in three ways:
+
+    1. The deploy plan locks the tasks of the steps that follow the step which it works on.
+    2. Each plan locks the tasks that it is starting or stopping. A backup that needs a stopped
+       instance locks all tasks until it is over.
+    3. Each plan locks the resource sets of its running one-off tasks.
     """
     holders: dict[Lock, str] = {}
     set_ids = spec.set_ids
@@ -284,6 +310,7 @@ def _find_lock_holders(
             continue
         for step in plan.steps():
             is_starting = step.status is PlanStatus.STARTING
+            # PREPARED means that the step has begun, but its old tasks must end before the launch.
             is_stopping = step.status is PlanStatus.PREPARED and step in candidates
             is_under_way = step.status in LAUNCHED_STATUSES
             if is_starting or is_stopping or (is_under_way and spec.stops_for(plan.name)):

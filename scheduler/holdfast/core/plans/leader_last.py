@@ -6,6 +6,8 @@ update takes `db-1`, `db-2` and then `db-0`.
 The coordinator stores the list of the instances that come last. An instance only ever moves towards
 the end, and only before the update has touched it. So the instance that is being updated keeps its
 turn when another instance becomes the leader, or when another scheduler takes over.
+
+`PlanInputs` is a snapshot of the service. Its field `updated_last` is the list as it is stored.
 """
 
 from collections.abc import Mapping, Sequence
@@ -48,7 +50,10 @@ def has_fixed_order(phase: PhaseSpec) -> bool:
 
 
 def _is_late_enough(name: str, updated_last: Sequence[str], weights: Mapping[str, int]) -> bool:
-    """Return whether the instance is in the list, and no lighter one of its type comes after it."""
+    """Return whether the instance is in the list, and no lighter one of its type comes after it.
+
+    A lighter instance has a lower weight, so it is less likely to lead.
+    """
     if name not in updated_last:
         return False
     later_names = updated_last[updated_last.index(name) + 1 :]
@@ -66,7 +71,8 @@ def _may_postpone(ledger: Ledger, inputs: PlanInputs, name: str) -> bool:
     phases = [phase for phase in plan.phases if phase.pod == pod.type]
     if any(has_fixed_order(phase) for phase in phases):
         return False
-    # An operator releases the canaries of a phase one by one, so they must stay its first steps.
+    # Canaries are the first steps of a phase, which an operator releases one by one. The order must
+    # not change while one of them waits.
     overrides = deploy_overrides(inputs)
     if any(overrides.has_waiting_canary(phase.name) for phase in phases):
         return False

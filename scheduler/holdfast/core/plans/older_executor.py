@@ -57,13 +57,16 @@ def missing_executor_features(
         return NOTHING_MISSING
     features = tuple(sorted(set().union(*missing_by_task.values())))
 
+    # An update restarts the instance. So does the recovery of a vital task, which is a task without
+    # which the instance does not serve.
     if not run:
         is_update = not is_recovery
         if is_update or not spec.vital_tasks.isdisjoint(tasks):
             return MissingFeatures(features, restarts_instance=True)
     if not _executor_survives(pod, spec, tasks, run):
         return NOTHING_MISSING  # The tasks get a new executor anyway.
-    # The tasks of a step in a run start together. Recovery starts each task that it can.
+    # A custom plan or backup starts the tasks of a step together, so all of them wait. Recovery
+    # starts each task that it can.
     blocked_tasks = tuple(tasks) if run else tuple(missing_by_task)
     return MissingFeatures(features, blocked_tasks=blocked_tasks)
 

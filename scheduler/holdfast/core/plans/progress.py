@@ -6,9 +6,14 @@ to be derived again. The steps are the same as those of `all_plans`, but they ha
 
 A step is *open* if it is not complete. An open step is a *candidate* if it may be worked on now.
 That depends on the serial or parallel strategies of its plan and phase, and on the *overrides* of
-operators: pauses, and canary steps that wait to be released.
+operators: pauses, and *canaries*. Those are the first steps of a phase, each of which waits until
+an operator releases it.
 
 `ProgressTracker` has a `PlanProgress` for each plan, which has a `PhaseProgress` for each phase.
+
+When the steps of one instance change, another instance may get its turn. For example, in a serial
+phase `db-1` gets a candidate when the step of `db-0` completes. `update` finds such instances by
+comparing each phase's `Frontier` before and after the change.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -55,7 +60,8 @@ class StepPosition(NamedTuple):
     """The position of a step in its phase. Positions sort in the order of the phase."""
 
     postponed: int
-    """0 for most instances. The instances that an update takes last are numbered from 1."""
+    """0 for most instances. An update takes the service's leaders last, and they are numbered from
+    1."""
     sort_index: int
     """The index of the instance. It is negated if the phase begins with the highest index."""
     step_number: int
@@ -121,7 +127,7 @@ class PhaseProgress:
                 continue
             position = self._position(index, number)
             self._open_steps[position] = step
-            if step.held:
+            if step.held:  # The step is a canary that no operator has released.
                 self._waiting_canaries.add(position)
 
     def steps_of(self, index: int) -> tuple[Step, ...]:
@@ -134,8 +140,8 @@ class PhaseProgress:
     def has_work(self, index: int, plan_is_paused: bool) -> bool:
         """Return whether the instance has an open step that needs an action, or that is paused.
 
-        A step that is under way only needs time. A paused step counts in any case, because the
-        instance must show the pause as its reason to wait.
+        A step whose tasks are launched only needs time. A paused step counts in any case, because
+        the instance must show the pause as its reason to wait.
         """
         is_paused = plan_is_paused or self.is_paused
         for step in self.steps_of(index):
@@ -190,7 +196,8 @@ class PlanProgress:
         self.updated_last = inputs.updated_last
         """The instances that the deploy plan took last when this object was created."""
         self.newly_done: set[StepKey] = set()
-        """The complete steps of a custom plan that are not yet stored in `overrides.done`."""
+        """The complete steps of a custom plan that are not yet stored in `overrides.done`. They
+        must be stored, or a step would reopen when another plan launches its tasks again."""
         self._phases: list[PhaseProgress] = []
         """The phases, in the order of svc.yml."""
         for phase in spec.phases:
@@ -278,7 +285,7 @@ class PlanProgress:
 
         With `out_of_turn`, the deploy plan takes the instance without waiting for the instances
         before it. That is for a failing instance. It counts against `max-unavailable`, so the
-        others may be waiting for it.
+        instances before it may be unable to stop until it is repaired.
         """
         candidates = self.candidates_of(pod_type, index)
         if out_of_turn and not candidates and self.name == DEPLOY:
@@ -441,6 +448,8 @@ class ProgressTracker:
         Each step is yielded only once. The caller must store it in the overrides.
         """
         for plan in self._plans.values():
+            # `overrides.run` is the number of the plan's current run, and 0 if it was never
+            # started.
             if plan.name != DEPLOY and plan.overrides.run and plan.newly_done:
                 newly_done = plan.newly_done
                 plan.newly_done = set()
@@ -458,4 +467,5 @@ def _steps_stay_valid(plan: PlanProgress, new: PlanOverrides, inputs: PlanInputs
     old = plan.overrides
     if old is new or old == new:
         return True
+    # All other fields are equal, and `done` has only grown.
     return replace(old, done=new.done) == new and old.done <= new.done

@@ -8,7 +8,8 @@ When an instance is replaced or restored, it gets a new reservation. Its old res
 - The instance's own predecessor has ended.
 - If the instances of a pod type hold copies of each other's data and get older data, the
   predecessors of all instances have ended. Otherwise the old and the new members would meet. This
-  applies to a restore from a backup, and to a common return to retired volumes.
+  applies to a restore from a backup, and when all instances go back to their retired volumes
+  together.
 - If the first instance gets a backup that has the data of all, the other instances wait for it.
 """
 
@@ -44,17 +45,19 @@ class StartOrder:
         """Return why the instance must not start yet, or None if it may start."""
         self._waiting.discard(name)
         pod = self._ledger.pods.get(name)
-        backup = (
-            pod.restore_source if pod is not None else None
-        )  # Set while the instance is restored.
+        # The backup that the instance is being restored from. Its id, `snapshot`, is "" if unknown.
+        backup = pod.restore_source if pod is not None else None
         if pod is not None and backup and not backup.snapshot and is_half_restored(pod):
             return WaitReason("it does not start without all of its data")
 
         first_name = f"{spec.type}-0"
         first_is_restored_for_all = self._is_being_restored_for_all(first_name, spec)
+        # svc.yml sets `min_serving_copies` if the instances hold copies of each other's data.
         is_restored_with_peers = backup is not None and spec.min_serving_copies is not None
         is_common_restore = first_is_restored_for_all or is_restored_with_peers
-        # The index also lists the tasks whose data the pod type has given up for older volumes.
+        # `superseded_retired` has the predecessors that still run after all instances of the type
+        # have returned to retired volumes. Without these or a common restore, only the instance's
+        # own predecessor matters.
         if not is_common_restore and not self._ledger.index.superseded_retired[spec.type]:
             return self._why_predecessor_may_run(name)
 
@@ -90,9 +93,12 @@ class StartOrder:
         """
         for retired_id in self._ledger.index.live_retired_of(name):
             retired = self._ledger.retired[retired_id]
+            # In a failover, the instance takes its replicated volumes to another agent. Attaching
+            # them there cuts the predecessor off. So the predecessor only matters if it may still
+            # write to another volume, which has no such protection.
             is_failover = retired.reason.code is CauseCode.FAILED_OVER
             if is_failover and not may_write(self._ledger, retired.former_record):
-                continue  # The next attach of its replicated volumes fences the predecessor.
+                continue
             reservation = retired.reservation
             predecessor = f"{subject} on {reservation.hostname}"
             if reservation.agent_id not in self._unreachable.silent_ids:

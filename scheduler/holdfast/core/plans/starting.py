@@ -86,12 +86,14 @@ class TaskStarter:
             # A writer is an earlier task that may still write to the instance's external volumes.
             writers = possible_writers(self._ledger, name, job.config_id)
             reason = reason_to_wait_for_writers(self._ledger, name, writers)
+            # There is no reason if all writers are the instance's own tasks. The launch is then
+            # requested anyway, because an offer of their agent may prove that they have ended.
             if reason is not None:
                 self._waiters.for_writers.add(name)
                 return WorkResult(reason)
-            why = self._storage.ensure_volumes(
-                name, spec, now
-            )  # This requests the missing volumes.
+            # This requests the replicated volumes that are missing, and returns why they are not
+            # ready.
+            why = self._storage.ensure_volumes(name, spec, now)
             if why:
                 return WorkResult(WaitReason(why))
 
@@ -112,7 +114,8 @@ class TaskStarter:
             return why
         creates_volumes = len(volumes_of(ledger, pod)) < len(spec.volume_paths)
         if creates_volumes:
-            # After the records were rebuilt, the secret for new volumes may be in doubt.
+            # New volumes get their key from a secret. After lost records were rebuilt, an executor
+            # must first confirm that the secret is still the one of the existing volumes.
             doubt = why_secret_unproven(ledger, spec)
             if doubt:
                 return f"it waits {doubt}"
@@ -126,6 +129,7 @@ class TaskStarter:
             why = self._why_automatic_run_waits(job, name)
             if why is not None:
                 return why
+        # An instance that is down gets no backup, unless it was stopped for that very backup.
         if (
             job.is_backup
             and self._gate.down.is_not_serving(name)
@@ -137,13 +141,15 @@ class TaskStarter:
     def _why_automatic_run_waits(self, job: PlanJob, name: str) -> str | None:
         """Return why the job's plan, which has triggers, must not launch tasks now, or None.
 
-        The package `triggers` may put a *hold* on such a plan. A hold with a text blocks all
-        launches. The hold "" only blocks launches in instances that are down.
+        Triggers start a plan by themselves, for example on a schedule. While the service is busy or
+        unhealthy, the package `triggers` puts a *hold* on such a plan. A hold with a text blocks
+        all launches. The hold "" only blocks launches in instances that are down.
         """
         ledger = self._ledger
         plan_name = job.plan_of_run
-        # A plan that may repair a failing instance ignores its hold. But it needs the target
-        # definition for that, because the task of an older definition would undo the repair.
+        # A plan that may repair a failing instance, for example by setting a new password, ignores
+        # its hold. But only in instances that have the newest definition (the target), because the
+        # task of an older definition would undo the repair.
         has_target = job.config_id == ledger.target_id
         if plan_name in ledger.repairing_plans and has_target and name not in ledger.paused:
             return None
@@ -174,5 +180,6 @@ def _describe_last_failure(pod: Pod | None) -> str:
     for task in pod.tasks:
         if task.dead and task.failure_count:
             return f"{describe_failures(task)}; "
+    # The instance's agent may be unreachable. If a full disk may explain that, say so.
     lost_times = [task.since for task in pod.tasks if task.uncertain]
     return full_disk_prefix(pod, min(lost_times)) if lost_times else ""

@@ -74,13 +74,16 @@ class TaskStopper:
             replace(task, stop_cause=stop.reason) if task.name in names else task
             for task in pod.tasks
         )
-        # The permission of the service's `disruption-check` is valid for one stop only.
+        # svc.yml may have a `disruption-check`, by which the service itself approves each stop. An
+        # approval is valid for one stop only.
         self._gate.disruption_checks.on_stop(pod.name)
+        # If the instance was waiting to restart for this very reason, that restart is now done.
         is_the_pending_restart = has_code(pod.pending_restart, stop.reason.code)
         pending_restart = None if is_the_pending_restart else pod.pending_restart
         self._ledger.put_pod(replace(pod, tasks=tasks, pending_restart=pending_restart))
         if stop.reason.code is CauseCode.PEER_REPLACED:
-            # An instance has only one pending restart. A resize may have waited for that slot.
+            # An instance stores only one pending restart. While that was the restart for a replaced
+            # peer, a restart to resize a volume could not be stored. So check for one now.
             update_resize_restart(self._ledger, self._ledger.pods[pod.name])
 
     # -- tasks that no plan launches any more -----------------------------------------------------
@@ -110,17 +113,16 @@ class TaskStopper:
     def _cancel_decommission(self, pod: Pod) -> Pod:
         """Reset an instance that began to leave and is wanted again. Return its new record.
 
-        The tasks that the plan `decommission` has launched lose their mark, so that the plan runs
-        them again if the instance leaves later.
+        The tasks that the plan `decommission` has launched lose their mark (`plan_run`), so that
+        the plan runs them again if the instance leaves later.
         """
         spec = self._ledger.spec_of(pod)
         tasks = []
         for task in pod.tasks:
             if task.plan_run == DECOMMISSION_PLAN:
                 if task.dead and spec.ends(task.name):
-                    task = replace(
-                        task, failure_count=0, last_failure=None
-                    )  # No plan retries this task.
+                    # No plan retries this one-off task, so its failures must not stay on record.
+                    task = replace(task, failure_count=0, last_failure=None)
                 task = replace(task, plan_run="")
             tasks.append(task)
         reset_pod = replace(pod, tasks=tuple(tasks))
@@ -131,6 +133,8 @@ class TaskStopper:
         """Return whether `_stop_for_good` would stop or reset one of the unplanned tasks."""
         finished = self._ledger.configs.finished_tasks(pod)
         for task in pod.tasks:
+            # `goal_reached_under` is the id of the definition under which the task reached its
+            # goal.
             counts_as_deployed = task.goal_reached_under and task.name not in finished
             if task.name in unplanned and (task.live or counts_as_deployed):
                 return True
@@ -153,6 +157,7 @@ class TaskStopper:
             if task.name in unplanned and task.name not in finished:
                 task = replace(task, goal_reached_under=None)
             tasks.append(task)
+        # Judge anew whether the instance is completely deployed, now without those tasks.
         new_pod = replace(pod, tasks=tuple(tasks), deployed_config_id=None)
         if ledger.configs.is_deployed(new_pod, ledger.target_id):
             new_pod = replace(new_pod, deployed_config_id=ledger.target_id)
@@ -205,7 +210,8 @@ class TaskStopper:
         """
         ledger = self._ledger
         self._gate.disruption_checks.on_stop(pod.name)
-        # The cause also records whether other instances serve copies of the data.
+        # The cause is stored with the kept volumes. It gets a mark if other instances serve copies
+        # of the data, which later shows that these volumes are not the last copy.
         cause = with_peer_copy_mark(ledger, pod, DECOMMISSIONED)
         if pod.reservation is not None:
             ledger.put_retired(Retired(self._new_id(), pod, cause, now))

@@ -6,9 +6,14 @@ before an instance is stopped on purpose. When a rule denies a stop, this module
 under that rule. For example, `db-1` must not stop while `db-0` fails its readiness check. When the
 set of unready instances changes, `db-1` is enqueued for a new decision.
 
-To decide on thousands of instances at each such change would take seconds. So only a few instances
-wait for each common cause. The others join the work queue's `stop_line`, which releases them one by
-one.
+Three rules can deny the stops of thousands of instances at once. To decide on all of them at each
+change would take seconds. So at most about `MAX_WAITING_PER_RULE` instances are filed under each of
+these rules. The others join the work queue's `stop_line`. That is the line for `max-unavailable`,
+which releases its instances one by one when few enough others are down.
+
+An instance is *unreliable* if it runs, but fails its readiness check or its executor has missed a
+report. The rule READY counts such instances as down. An instance *surely serves* if it is neither
+unreliable nor down. A *leader* is an instance that accepts the service's writes.
 """
 
 from collections.abc import Iterable, Mapping
@@ -30,15 +35,16 @@ operators see the current first obstacle. With more denied stops, an instance ke
 that obstacle is gone."""
 
 _COMMON_RULES = (StopRule.READY, StopRule.RECONCILED, StopRule.ECHO)
-"""The rules that can deny the stops of very many instances at once."""
+"""The rules that can deny the stops of very many instances at once: too many instances are
+unreliable (READY), Mesos has not reported all tasks (RECONCILED), or status updates may still be on
+their way (ECHO)."""
 
 
 class ReadinessBasis(NamedTuple):
-    """The facts by which the gate's `Rule.READY` decides."""
+    """The facts by which the gate's rule READY decides."""
 
     doubts: UnreliableInstances
-    """The *doubted* instances: they run, but are no longer ready or have missed a report. This is
-    the same object as long as they do not change."""
+    """The unreliable instances. This is the same object as long as they do not change."""
     down: Mapping[str, bool]
     """The keys are the instances that count as down."""
     serviced_agents: frozenset[str]
@@ -72,12 +78,13 @@ class Waiters:
         updates have arrived."""
 
         self._for_image: set[str] = set()
-        """Their next image could not be checked. They wait until another instance runs with it."""
+        """Their next container image could not be checked in its registry. They wait until another
+        instance runs with it."""
         self._types_that_ran: frozenset[str] = frozenset()
         """The pod types that had run with their image at the last `poll`."""
 
         self._for_readiness: set[str] = set()
-        """They wait because doubted instances count against `max-unavailable`."""
+        """They wait because unreliable instances count against `max-unavailable`."""
         self._last_basis: ReadinessBasis | None = None
         """The facts by which the instances in `_for_readiness` were last judged."""
         self._types_for_readiness: set[str] = set()
@@ -92,7 +99,11 @@ class Waiters:
         """The instances that led or may have led at the last `poll`, each with its weight."""
 
     def on_stop_denied(self, rank: Rank, pod: Pod, denial: StopDenial, now: float) -> WaitReason:
-        """File the instance under the rule that has denied its stop. Return the reason to show."""
+        """File the instance under the rule that has denied its stop. Return the reason to show.
+
+        If enough instances are filed under a common rule already, the instance joins the
+        `stop_line` instead, and shows `max-unavailable` as its reason.
+        """
         self._denied.add(pod.name)
         if self._depends_on_leader(pod, denial.rule):
             self._for_leaders.add(pod.name)  # The leader may change while the instance waits.
@@ -101,9 +112,8 @@ class Waiters:
         if denial.rule in _COMMON_RULES and self._do_enough_wait(pod.type, serves, now):
             reason = self._gate.queue_reason(pod.type)
 
-        max_unavailable = (
-            reason.max_unavailable
-        )  # Only the reason of an instance in the line has this.
+        # A reason has this limit only if the instance is to wait in the `stop_line`.
+        max_unavailable = reason.max_unavailable
         if max_unavailable is not None:
             down = self._gate.down.by_type
             self._queue.stop_line.add(rank, pod.name, max_unavailable, down, serves)
@@ -120,7 +130,8 @@ class Waiters:
         elif denial.rule is StopRule.READY:
             self._for_readiness.add(pod.name)
             self._types_for_readiness.add(pod.type)
-            # A later instance must not renew the basis, or the first one would miss a change.
+            # Only the first waiting instance stores the facts. If a later one stored newer facts,
+            # `poll` would see no change, and would not wake the first one.
             if len(self._for_readiness) == 1:
                 self._last_basis = self._readiness_basis(now)
         elif denial.rule in (StopRule.RECONCILED, StopRule.UPDATE):
@@ -148,7 +159,7 @@ class Waiters:
 
     def released_by_echo(self, now: float) -> Iterable[str]:
         """Return the instances that wait for an echo, if the echo has arrived."""
-        # The question to the gate also requests an echo, so it is only asked if an instance waits.
+        # `is_confirmed_by_echo` also requests an echo, so it is only called if an instance waits.
         if self._for_echo and self._gate.freshness.is_confirmed_by_echo(now):
             return self._for_echo
         return ()
@@ -183,12 +194,18 @@ class Waiters:
         self._queue.enqueue(name for name in leaders if results.get(name, NO_WORK).reason)
 
     def _poll_readiness(self, now: float) -> None:
-        """Enqueue the instances that `Rule.READY` may judge differently by now."""
+        """Enqueue the instances that the rule READY may judge differently by now.
+
+        1. Wake the instances in the `stop_line` that have become unreliable.
+        2. If the rule's facts have changed, wake the instances that are filed under it.
+        3. But if these are many and no serving instance can stop, skip the unreliable ones among
+           them, unless the change may help them.
+        """
         queue = self._queue
-        # The rule is milder for an instance that is doubted itself. Such an instance leaves the
-        # line, because it may be able to stop before the instances that serve.
-        for doubted_of_type in self._gate.unreliable_instances(now).by_type.values():
-            queue.enqueue(self._serving_in_line & doubted_of_type)
+        # The rule is milder for an instance that is unreliable itself. So it may be able to stop
+        # while the instances that serve cannot.
+        for unreliable_of_type in self._gate.unreliable_instances(now).by_type.values():
+            queue.enqueue(self._serving_in_line & unreliable_of_type)
 
         basis = self._readiness_basis(now)
         previous = self._last_basis
@@ -203,23 +220,25 @@ class Waiters:
             self._types_for_readiness.clear()
             queue.enqueue(self._for_readiness)
             return
-        # The doubted instances can be many, so they are only enqueued if they have a chance.
-        doubted = basis.doubts.unready | basis.doubts.overdue
-        queue.enqueue(self._for_readiness - doubted)
+        # The unreliable instances can be many, so they are only enqueued if they have a chance.
+        unreliable = basis.doubts.unready | basis.doubts.overdue
+        queue.enqueue(self._for_readiness - unreliable)
         if previous is None or _may_have_improved(previous, basis):
-            queue.enqueue(self._for_readiness & doubted)
+            queue.enqueue(self._for_readiness & unreliable)
 
     def _readiness_basis(self, now: float) -> ReadinessBasis:
         gate = self._gate
         return ReadinessBasis(gate.unreliable_instances(now), gate.down.names, gate.down.serviced)
 
     def _do_enough_wait(self, pod_type: str, serves: bool, now: float) -> bool:
-        """Return whether a common rule denies the stop, and enough instances show that reason."""
+        """Return whether a common rule denies the stop, and has its maximum of waiting instances.
+
+        The three checks are for the rules RECONCILED, ECHO and READY.
+        """
         if len(self.for_other_instances) >= MAX_WAITING_PER_RULE and not self._gate.is_reconciled:
             return True
-        if len(
-            self._for_echo
-        ) >= MAX_WAITING_PER_RULE and not self._gate.freshness.is_confirmed_by_echo(now):
+        enough_wait_for_echo = len(self._for_echo) >= MAX_WAITING_PER_RULE
+        if enough_wait_for_echo and not self._gate.freshness.is_confirmed_by_echo(now):
             return True
         return (
             serves
@@ -228,17 +247,23 @@ class Waiters:
         )
 
     def _surely_serves(self, pod: Pod, now: float) -> bool:
-        """Return whether the instance is neither doubted nor down."""
-        doubted = self._gate.unreliable_instances(now).by_type.get(pod.type, ())
+        """Return whether the instance is neither unreliable nor down."""
+        unreliable = self._gate.unreliable_instances(now).by_type.get(pod.type, ())
         down = self._gate.down.by_type.get(pod.type, ())
-        return pod.name not in doubted and pod.name not in down
+        return pod.name not in unreliable and pod.name not in down
 
     def _depends_on_leader(self, pod: Pod, rule: StopRule) -> bool:
-        """Return whether a rule about leaders has denied the stop, or was applied before `rule`."""
+        """Return whether a change of the leader may alter the gate's answer for the instance.
+
+        That is so if the instance may lead, or if a rule about leaders has denied its stop. It is
+        also so for the service's own disruption check (CHECK), which the gate applies after such
+        rules.
+        """
         roles = self._gate.leaders.current_roles
         may_lead = pod.name in roles.stop_weights
         if not (rule in LEADER_RULES or rule is StopRule.CHECK or may_lead):
             return False
+        # A pod type only has a leader if one of its endpoints has a `role` in svc.yml.
         first_role_of_type = next(roles.endpoints_of_type(pod.type), None)
         return first_role_of_type is not None
 

@@ -9,6 +9,11 @@ An instance passes two stages, and each stage has its own queue and budget:
    whether it is down.
 2. *Decide.* The coordinator determines the next action of the instance. This stage goes through the
    instances in the order of svc.yml.
+
+`requeue` puts an instance into the first stage, and `enqueue` into the second. Instances that only
+wait for their turn to stop are parked in the `StopLine`, and return to the second stage from there.
+The *ledger* has the service's records. An instance is *wanted* if svc.yml asks for it, and
+*surplus* otherwise. `SLICE` is the usual number of instances for one step.
 """
 
 import heapq
@@ -39,7 +44,7 @@ DownByType = Mapping[str, Collection[str]]
 
 MayStop = Callable[[str, bool], bool]
 """Returns whether it is worth asking to stop an instance now. The arguments are its pod type, and
-whether the instance surely serves."""
+whether the instance *surely serves*: it is not down, it is ready, and its executor reports."""
 
 ENQUEUED_PER_DECISION = 100
 """To enqueue this many instances costs about as much as to decide on one instance."""
@@ -71,6 +76,8 @@ class StopLine:
         that ends, and when the instance itself begins or ceases to count as down.
         """
         pod_type = type_of(name)
+        # The instance does not wait for itself. If it is among those that are down, one more may
+        # be.
         is_down_itself = name in down.get(pod_type, ())
         limit = max_unavailable + 1 if is_down_itself else max_unavailable
         key = (pod_type, limit, serves)
@@ -126,7 +133,8 @@ class WorkQueue:
         self._decision_budget = SLICE
         """How many more decisions this step may make."""
         self._event_credit = 0
-        """How many more processed instances add one decision to the budget of this step."""
+        """The events of this step that have not been paid back yet. Each event lowers the budget
+        for decisions, and each instance that is then processed gives one decision back."""
         self.work = 0
         """How many events and instances this step has handled. The core paces itself by this."""
         self.has_undecided = False
@@ -199,7 +207,8 @@ class WorkQueue:
         return take_first(self._changes, len(self._changes))
 
     def _charge_processing(self, count: int) -> None:
-        """Charge the first stage for `count` instances, and pay out the credit of the events."""
+        """Charge the first stage for `count` instances, and give back decisions
+        (`_event_credit`)."""
         self._process_budget -= count
         credit = min(self._event_credit, count)
         self._event_credit -= credit
@@ -237,6 +246,7 @@ class WorkQueue:
             entry = self._peek(down, may_stop)
             if entry is None or self._decision_budget <= 0:
                 break
+            # An entry from the heap is removed here. The caller removes an entry from `stop_line`.
             if self._decision_heap and entry is self._decision_heap[0]:
                 _, name = heapq.heappop(self._decision_heap)
                 self._names_in_heap.discard(name)

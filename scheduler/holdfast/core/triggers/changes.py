@@ -20,8 +20,9 @@ from holdfast.service.model import PlanSpec, PodSpec, ServiceSpec, TaskSpec
 from holdfast.service.plan_parameters import tasks_of
 
 Fingerprints = Mapping[str, tuple[str, ...]]
-"""The fingerprints of each input, by a name such as `secret db/password`. Each fingerprint in a
-tuple stands for the current value, and the newest is last. An empty tuple means "unknown now"."""
+"""The fingerprints of each input, by a name such as `secret db/password`. The current value of a
+secret can have several valid fingerprints, with the newest last. The input is unchanged if its
+stored fingerprint is any of them. An empty tuple means "unknown now"."""
 
 DATA_INPUT = "an instance or its data"
 """The name of the input that stands for the volumes. It is stored, and appears in messages."""
@@ -78,8 +79,8 @@ def volumes_fingerprint(ledger: Ledger) -> tuple[str, ...]:
     """Return the fingerprint of the service's volumes, or `()` during a replacement or restore.
 
     A new volume changes the fingerprint, because it lacks the work of earlier runs. The fingerprint
-    also covers each instance that an update has skipped, because that instance still runs the tasks
-    of its old definition.
+    also has the name of each instance that still runs an old definition, because an update has
+    skipped it. So the plan runs again once that instance is updated.
     """
     parts: list[str] = []
     for name, pod in ledger.pods.items():
@@ -113,6 +114,8 @@ def with_fingerprints(
     """
     if not current:
         return replace(record, inputs={}, change="", changed_at=0.0), []
+    # `record.inputs` has the stored fingerprint of each input, and `record.change` the reason for
+    # the pending run.
     to_store = {name: stored for name, stored in record.inputs.items() if name in current}
     changed = []
     for name, fingerprints in current.items():
@@ -128,7 +131,8 @@ def with_fingerprints(
     reason = _FIRST_RUN if is_first_run else _describe_change(changed)
     run = record.run
     if record.open_run is not None:
-        run = replace(record.open_run, current=False)  # It may have used the old inputs.
+        # The run under way may have used the old inputs, so its end must not clear this change.
+        run = replace(record.open_run, current=False)
     changed_at = record.changed_at or now
     return replace(record, inputs=to_store, change=reason, changed_at=changed_at, run=run), changed
 

@@ -18,6 +18,8 @@ def next_scheduled_time(triggers: Triggers, record: TriggerRecord) -> float | No
 
     Return None if the plan has no schedule, or if an operator has suspended its triggers.
     """
+    # `scheduled_at` is since when the plan has had a schedule. Scheduled times up to `due_from`
+    # need no further run.
     if not triggers.schedule or not record.scheduled_at or record.suspended is not None:
         return None
     return next_time(triggers.schedule, record.due_from)
@@ -29,6 +31,7 @@ def due_triggers(triggers: Triggers, record: TriggerRecord, now: float) -> list[
     One run makes up for all times of the schedule that were missed.
     """
     fired = []
+    # `changed_at` and `grown_at` are set from a change or a growth until a run has covered it.
     if record.changed_at:
         fired.append(Trigger.CHANGE)
     if record.grown_at:
@@ -52,7 +55,8 @@ def late_times(triggers: Triggers, record: TriggerRecord) -> dict[Trigger, float
     """Return for each pending trigger the time from which the plan counts as late."""
     times = {}
     if triggers.schedule and record.scheduled_at:
-        # Count from the last complete run, or else from when the plan got its schedule.
+        # Count from the start of the last complete run (`proven`), or else from when the plan got
+        # its schedule.
         counted_from = max(record.proven, record.scheduled_at)
         late_at = late_time(triggers.schedule, triggers.late_after, counted_from)
         times[Trigger.SCHEDULE] = late_at or 0.0

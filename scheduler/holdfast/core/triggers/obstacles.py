@@ -52,7 +52,8 @@ def instances_not_serving(ledger: Ledger, plan: PlanSpec, down: Collection[str])
             if name in down:
                 yield name
             elif name not in ledger.pods:
-                # An operator has forced its deploy step. It is only missed if it has a server.
+                # The instance was never launched, because an operator has forced its deploy step to
+                # complete. That only matters if it should run a server.
                 planned = planned_tasks(service, pod_type, index)
                 if any(spec.task(task).goal is Goal.RUNNING for task in planned):
                     yield name
@@ -61,8 +62,10 @@ def instances_not_serving(ledger: Ledger, plan: PlanSpec, down: Collection[str])
 def why_leaving_waits_for_cleanup(ledger: Ledger, pod_type: str) -> str | None:
     """Return why an instance of the type must not hand its data over and leave yet, or None.
 
-    It waits while a one-off task of an `after-growth` plan runs in an instance that stays. Such a
-    cleanup would delete the data that is handed over, because that data does not belong there yet.
+    After a scale-down, a leaving instance may move its data to the instances that stay. It must
+    wait while a one-off task of an `after-growth` plan runs in one of those. Such a task is
+    typically a cleanup, which deletes the data that its instance does not own. It would also delete
+    the data that is just arriving.
     """
     for name, plan in ledger.service.triggered.items():
         if plan.triggers is None or pod_type not in plan.triggers.after_growth:

@@ -54,6 +54,7 @@ def _triggers_change(
     if view is None or record is None:
         return True  # The trigger is new, so the plan gets its first run.
     for name, fingerprints in new_fingerprints.items():
+        # `record.inputs` has the stored fingerprint (a hash) of each task's definition.
         if record.inputs.get(name) not in fingerprints:
             return True
     return _counts_with_volumes(view.service) != _counts_with_volumes(new)
@@ -72,7 +73,9 @@ def _triggers_growth(
         return False
     old_counts = {pod.type: pod.count for pod in view.configs[view.deployed_config_id].pods}
     if record is not None:
-        old_counts.update(record.counts)  # These are lower while an earlier growth awaits its run.
+        # These are the counts that earlier runs have covered. They are lower than the deployed
+        # counts while an earlier growth still awaits its run.
+        old_counts.update(record.counts)
     return any(
         pod_type in old_counts and new.pod(pod_type).count > old_counts[pod_type]
         for pod_type in plan.triggers.after_growth

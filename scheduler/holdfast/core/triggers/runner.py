@@ -10,6 +10,11 @@ the plan gets a *hold*, and the coordinator launches no further task. The except
 only has `after-change`: it may be the repair that a stuck operation needs (see `stalls.py`).
 
 The state of each plan is stored in its `TriggerRecord`, in the *ledger* (the service's records).
+
+A *fingerprint* is a hash by which a change of a task, a secret or the volumes is detected. A run is
+*open* from its beginning until its end. An `after-growth` plan is typically a *cleanup*, which
+deletes the data that instances no longer own. It must not overlap with a decommission, in which a
+leaving instance hands its data over to the others.
 """
 
 from collections.abc import Callable
@@ -74,7 +79,8 @@ class TriggerRunner:
         """The fingerprint of the service's volumes. None until it is first computed."""
         self._has_loaded_records = False
         """Whether the stored records have been adapted to the current definition."""
-        # Withdraw what the runner for the previous definition has announced.
+        # `announce` publishes an activity that other operations wait for, and {} withdraws it. The
+        # runner for the previous definition may have announced a cleanup.
         announce(ledger, Activity.CLEANUP, {})
 
     @property
@@ -122,6 +128,8 @@ class TriggerRunner:
         if not self._plans:
             return False
         ledger = self._ledger
+        # These are all that the plans can change for the coordinator, apart from the instances'
+        # records.
         before = (
             dict(ledger.plan_overrides),
             dict(ledger.plan_holds),
@@ -190,7 +198,8 @@ class _TriggeredPlan:
             triggers.schedule or triggers.after_growth or self._stops_servers
         )
         self._activity = Activity.CHANGE_PLAN if only_applies_changes else Activity.AUTOMATIC_PLAN
-        """The plan's row in the table that says which operations wait for which others."""
+        """The kind of operation that a run counts as. `activity_table.py` says for each kind which
+        other operations it waits for. A CHANGE_PLAN may be a repair."""
         self._ignores_update = only_applies_changes and is_unchanged_by_update(ledger, spec)
         """Whether the plan may run during the current update, which does not change its tasks."""
         self._stall_timer = StallTimer(ledger)
@@ -230,6 +239,8 @@ class _TriggeredPlan:
             return
 
         record = self._record
+        # `scheduled_at` is since when the plan has had a schedule, and 0 without one. Only the
+        # scheduled times after `due_from` are due.
         if not self.triggers.schedule:
             record = replace(record, scheduled_at=0.0)
         elif not record.scheduled_at:
@@ -238,6 +249,7 @@ class _TriggeredPlan:
         counts = growth.deployed_counts(ledger, self.triggers.after_growth)
         record = growth.with_counts(record, counts, now)
 
+        # A plan without `after-change` has no task fingerprints, and then watches nothing.
         fingerprints = dict(self._task_fingerprints)
         if fingerprints:
             for path in self._secret_paths:
@@ -266,6 +278,7 @@ class _TriggeredPlan:
         self.wait_reason = None
         if self._record.open_run is not None and self._is_complete(self.name):
             run = runs.complete_run(self._ledger, self.name, now)
+            # FORCED means that an operator has declared steps complete.
             remark = ", but steps were only marked so" if run.state is RunState.FORCED else ""
             self._outbox.log(f"run {run.number} of plan {self.name} is complete{remark}")
         knows_all_tasks = connected and self._gate.is_reconciled
@@ -292,6 +305,7 @@ class _TriggeredPlan:
             if trigger is Trigger.CHANGE and now < self._settled_at:
                 return
             obstacle = self._why_not_calm(trigger, now)
+            # A possible repair only waits for the operations that it may never overtake.
             if obstacle and self._may_be_repair(now):
                 obstacle = self._why_operation_blocks(stalled=True)
             shortage = self._gate.shortage
@@ -306,7 +320,8 @@ class _TriggeredPlan:
         ledger = self._ledger
         run = runs.begin_run(ledger, self.name, trigger, parameters={}, is_deployed=True, now=now)
         if ledger.deployed_config_id != ledger.target_id and not self._ignores_update:
-            # The run overtakes a stuck update, so some instances will run the old tasks.
+            # The run overtakes a stuck update, so some instances will run the old tasks. The plan
+            # must therefore run again after the update.
             ledger.put_triggers(changes.due_after_update(self._record))
         instead = f", in place of run {old_record.open_run.number}" if old_record.open_run else ""
         text = f"plan {self.name} starts as run {run.number}{instead}"
@@ -334,9 +349,9 @@ class _TriggeredPlan:
     def _satisfies(self, run: PlanRun, trigger: Trigger) -> bool:
         """Return whether the open run is as good for the trigger as a new run would be."""
         if trigger is Trigger.SCHEDULE:
-            return run.whole  # The run has all steps and no parameters.
+            return run.whole  # True if the run has all steps and no parameters.
         if trigger is Trigger.CHANGE:
-            return run.current  # The run began after the last change.
+            return run.current  # True if the run began after the last change.
         counts = growth.deployed_counts(self._ledger, self.triggers.after_growth)
         return not growth.has_grown(counts, run.counts)
 
@@ -351,19 +366,22 @@ class _TriggeredPlan:
 
         A hold with a text blocks all launches. The hold "" blocks the launches in instances that
         are down. None blocks nothing.
+
+        An automatic run is held for any obstacle, but may ignore its hold if it may be a repair. An
+        operator's run is only held if it is a cleanup that conflicts with another operation.
         """
         run = self._record.open_run
         hold = None
-        overrides_hold = False
+        may_ignore_hold = False
         if run is not None and run.trigger is not Trigger.OPERATOR and not self._stops_servers:
             self.wait_reason = self._why_not_calm(run.trigger, now)
             hold = self.wait_reason or ""
             if self._may_be_repair(now):
-                overrides_hold = self._why_operation_blocks(stalled=True) is None
+                may_ignore_hold = self._why_operation_blocks(stalled=True) is None
         elif run is not None and self._manual_run_obstacles is not None:
             self.wait_reason = self._manual_run_obstacles.why_blocked() or None
             hold = self.wait_reason
-        self._ledger.set_plan_hold(self.name, hold, overrides_hold)
+        self._ledger.set_plan_hold(self.name, hold, may_ignore_hold)
 
     def _stop_overdue_tasks(self, run: PlanRun, now: float) -> None:
         """Stop the one-off tasks that exceed the plan's `timeout`. Their steps then try again."""
@@ -379,13 +397,19 @@ class _TriggeredPlan:
                 subject = f"{task.name} of {pod.name}"
                 request_kill(ledger, pod.name, task.name, reason, now)
                 self._outbox.log(f"stopping {subject}: {reason}", warning=True)
+                # The record keeps the last task that timed out, and the time of the first timeout.
                 run = replace(run, timed_out=subject, timed_out_at=run.timed_out_at or now)
                 ledger.put_triggers(replace(self._record, run=run))
 
     # -- obstacles --------------------------------------------------------------------------------
 
     def _why_not_calm(self, trigger: Trigger, now: float) -> str | None:
-        """Return the operation or the instance that an automatic run must wait for, or None."""
+        """Return the operation or the instance that an automatic run must wait for, or None.
+
+        1. The run waits for other operations. If one is stuck, the plan may be allowed to overtake
+           it.
+        2. Then a run for a schedule or a growth waits for instances that do not serve.
+        """
         obstacle = self._why_operation_blocks(stalled=False)
         is_stuck = self._stall_timer.is_stuck(obstacle, self._gate.down.names, now)
         if is_stuck and self._ledger.deployed_config_id is not None:
@@ -403,7 +427,8 @@ class _TriggeredPlan:
         With `stalled`, leave out the operations that this plan may overtake when they are stuck.
         """
         ledger = self._ledger
-        # After a rollback to the deployed definition, only the deploy plan shows the update.
+        # After a rollback to the last deployed definition the two ids are equal, although instances
+        # may still have to be updated. So the deploy plan is asked too.
         is_updating = ledger.deployed_config_id != ledger.target_id or not self._is_complete(DEPLOY)
         passes_update = self._ignores_update or (
             stalled and may_overtake(self._activity, Activity.UPDATE)
@@ -414,6 +439,7 @@ class _TriggeredPlan:
 
     def _may_be_repair(self, now: float) -> bool:
         """Return whether an instance fails, and a run of this plan may be what it needs."""
+        # `repairs` is true for a CHANGE_PLAN, and false for an AUTOMATIC_PLAN.
         if not self._activity.value.repairs or self._ledger.deployed_config_id is None:
             return False
         changed_at = self._settled_at - SETTLE_SECONDS

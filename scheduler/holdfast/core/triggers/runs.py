@@ -63,8 +63,10 @@ def begin_run(
     service = ledger.service
     old_overrides = custom_overrides(ledger.plan_overrides, plan)
     last_number = old_overrides.run
+    # The new run needs a number that no task has as its mark yet.
     if any(task.goal is Goal.RUNNING for _, task in tasks_of(service, service.plan(plan))):
-        # Run 1 of a plan counts a server that already runs as done. This run must restart it.
+        # In run number 1, a server that already runs would count as done. This run must restart
+        # it, so its number is at least 2.
         last_number = max(last_number, 1)
     for pod, task, run_number in tasks_launched_by(ledger, plan):
         # After a loss of the records, only the tasks show which numbers were used.
@@ -82,7 +84,8 @@ def record_run_start(
 ) -> PlanRun:
     """Store in the `TriggerRecord` that the run in the plan's overrides begins now.
 
-    `is_deployed` is False during a deployment or an update. Instances may then have an old
+    The run stores which instance counts it covers, and whether it has the `current` inputs of its
+    tasks. `is_deployed` is False during a deployment or an update. Instances may then have an old
     definition, and new instances may still join. So the run satisfies no growth and no change.
     """
     record = ledger.trigger_records[plan]
@@ -91,7 +94,7 @@ def record_run_start(
     covers_current_state = is_full and is_deployed
     counts = deployed_counts(ledger, record.counts) if covers_current_state else {}
     run = PlanRun(overrides.run, trigger, now, is_full, counts, current=covers_current_state)
-    # A full run also stands for all times of the schedule up to now.
+    # Only the scheduled times after `due_from` are due. A full run covers all times up to now.
     due_from = now if is_full else record.due_from
     ledger.put_triggers(replace(record, run=run, due_from=due_from))
     return run
@@ -114,6 +117,8 @@ def complete_run(ledger: Ledger, plan: str, now: float) -> PlanRun:
             record = replace(record, proven=run.began)
         if run.current:  # No input of its tasks has changed since the run began.
             record = replace(record, change="", changed_at=0.0)
+        # `counts` says how many instances of each pod type need no further run. The growth stays
+        # pending (`grown_at`) only if there are more instances by now.
         covered = {
             pod_type: max(count, run.counts.get(pod_type, 0))
             for pod_type, count in record.counts.items()

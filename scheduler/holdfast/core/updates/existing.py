@@ -5,7 +5,12 @@ nothing can be lost where no instance was placed or has run. For example, if a v
 for every agent, the operator must be able to make it smaller.
 
 So the rules do not compare the new definition with the current one, the *target*. They compare it
-with a synthetic definition, which only has the instances, tasks and volumes that exist.
+with a synthetic definition, which only has the instances, tasks and volumes that exist. For
+example, if the target has `count: 5` but only `db-0` and `db-1` have ever run, the synthetic
+definition has `count: 2`.
+
+`existing_service` builds that definition, and `ExistingService.refusals` applies the rules.
+`launched_pod_specs` gives the preview of an update what each instance really runs.
 """
 
 from collections import defaultdict
@@ -59,11 +64,18 @@ class ExistingService:
         # With the new values, the changeable fields show no difference to refuse.
         new_values = {name: getattr(new, name) for name in self.changeable_fields}
         baseline = replace(self.definition, **new_values)
+        # `admit` has the rules for updates. `Former` is its description of the service before the
+        # update.
         former = Former(self.target, baseline, self.earlier_definitions, self.taken_disk)
         return (*admit(new, former, source, policy), *self._conflicts_with_unused_volumes(new))
 
     def _conflicts_with_unused_volumes(self, new: ServiceSpec) -> Iterator[Problem]:
-        """Yield a problem for each volume that asks for a kept path in another kind, or larger."""
+        """Yield a problem for each volume of `new` that does not fit an unused volume at its path.
+
+        An instance keeps a volume that svc.yml has dropped. If svc.yml declares the path again, the
+        instance gets that volume back. So the kind must be the same, and the size must not be
+        larger.
+        """
         for pod in new.pods:
             unused = {volume.path: volume for volume in self.unused_volumes.get(pod.type, ())}
             for yaml_path, volume in _declared_volumes(pod):
@@ -73,6 +85,7 @@ class ExistingService:
                         f"cannot be {volume}: instances have {kept} from a former definition, which"
                         f" cannot change. Use that, or another path; {KEEP}"
                     )
+                    # The line number 0 means "unknown".
                     yield Problem(0, yaml_path, why)
 
 
@@ -96,6 +109,9 @@ def existing_service(records: StoredService) -> ExistingService:
     groups = records.kinds if isinstance(records, Ledger) else PodKinds(records.pods)
     samples = groups.one_of_each_kind()
 
+    # Only instances that may have data restrict an update. A local volume may have data once a task
+    # has run on it. Replicated volumes (in Ceph) always count, except in an instance without tasks
+    # whose pod type the target lacks.
     with_data: dict[str, list[Pod]] = defaultdict(list)
     for pod in samples:
         uses_replicated_volumes = pod.replicated_volume_ids and (
@@ -152,7 +168,8 @@ def _replicated_paths(records: StoredService, pods: Iterable[Pod]) -> dict[str, 
             if volume is not None:
                 paths[pod.type].add(volume.path)
             else:
-                # After `--rebuild`, only the ExecutorInfo has the paths until the storage responds.
+                # The volume has no record, as after `--rebuild` has recreated lost records. The
+                # instance's ExecutorInfo also has the paths.
                 paths[pod.type].update(replicated_ids(pod.executor or {}))
     return paths
 
@@ -164,8 +181,10 @@ def _changeable_fields(
     # These instances have left their reservations, which are kept until an operator destroys them.
     retired_pods = [retired.former_record for retired in records.retired.values()]
     fields: list[str] = []
+    # The user owns the files on the volumes, and the data is in the region.
     if not has_data and not any(pod.may_hold_data for pod in retired_pods):
         fields += ("user", "region")
+    # Mesos reservations are made for a role and by a principal.
     if not retired_pods and all(pod.reservation is None for pod in pods):
         fields += ("group_role", "declared_role", "principal")
     return tuple(fields)
@@ -270,6 +289,7 @@ def _config_ids_in_use(pod: Pod, configs: DefinitionsById) -> Iterator[str]:
     yield pod.launched_with
     servers = _launched_spec(pod, configs).vital_tasks
     for task in pod.tasks:
+        # `goal_reached_under` is the config id under which the task last became ready.
         if task.goal_reached_under and task.name in servers:
             yield task.goal_reached_under
 

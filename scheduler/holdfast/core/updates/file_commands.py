@@ -1,8 +1,8 @@
 """Stores which shell commands of a definition may run on the scheduler's own machine.
 
 A definition (a version of svc.yml) can have shell commands that the scheduler runs itself, such as
-a `disruption-check`. Such a command is trusted if it came from a file that an operator has started
-a scheduler with.
+a `disruption-check`, which approves the stop of an instance. Such a command is trusted if it came
+from a file that an operator has started a scheduler with, and not only through the API.
 
 But a definition does not say where it came from, and it outlives the file. A standby with another
 file may take over, or the scheduler may restart with a file that is refused. So the ids of the

@@ -44,10 +44,13 @@ def _refusals_of_pod(
     # An instance that is not placed yet will get an agent that adds to the spread.
     unplaced = spec.count - len(staying_reservations)
 
+    # For example, the field is the zone, and 2 different values of it are required.
     for rule, field, required in required_spreads(guardrails, spec):
         before = _count_distinct(all_reservations, field)
         after = _count_distinct(staying_reservations, field) + unplaced
         loses_spread = after < required and after < before
+        # With fewer instances than required agents or zones, no move helps, so nothing is refused
+        # here.
         could_be_mended_by_move = required <= spec.count
         if loses_spread and could_be_mended_by_move:
             unit = "agents" if field == "hostname" else "zones"

@@ -78,6 +78,7 @@ def _instances_taken_back(
     for spec in new.pods:
         if _is_cancellable(records.service, spec.type) or _is_cancellable(new, spec.type):
             continue
+        # `new` adds these indexes. An instance that still has a record there is leaving.
         for index in range(old_counts.get(spec.type, 0), spec.count):
             pod = records.pods.get(f"{spec.type}-{index}")
             if pod is None:
@@ -97,6 +98,7 @@ def _hand_over_tasks(records: InstanceRecords, pod: Pod) -> list[Task]:
             and task.state not in NEVER_STARTED_STATES
             and not task.paused
         )
+        # `ends` is true for a one-off task.
         if has_begun and records.configs[task.config_id].pod(pod.type).ends(task.name):
             tasks.append(task)
     return sorted(tasks, key=lambda task: task.launched_at)

@@ -32,7 +32,8 @@ CAUSE_SCHEDULER_START = "scheduler start"
 """The cause of a revision that a scheduler has made by starting with a changed svc.yml."""
 
 CAUSE_FOUND_RUNNING = "found running"
-"""The cause of a definition that an earlier release or a rebuild has stored, at an unknown time."""
+"""The cause of a definition that was found without a revision. An earlier release, or a rebuild of
+lost records, has stored it at an unknown time."""
 
 _TIME_OF_NEXT_WRITE = 0.0
 """A placeholder in `Revision.at`, which `take_writes` replaces with the current time."""
@@ -49,7 +50,8 @@ class RevisionHistory:
         self._written = self.revisions
         """The revisions as they are in ZooKeeper."""
         self.undone: Undone | None = None
-        """The old values that a scheduler's start has brought back with the latest revision."""
+        """The values that the latest revision has set back by accident, because a scheduler was
+        started with an outdated file. Operators are warned of them. None if there are none."""
         if self.revisions and self.revisions[-1].cause == CAUSE_SCHEDULER_START:
             self.undone = unpack_undone(self.revisions[-1].recipe)
 

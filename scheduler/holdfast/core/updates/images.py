@@ -35,10 +35,13 @@ def pinned_definition(
     The starting scheduler has checked the images. The pins that the service already has win over
     the results of that check, and a failed check does not count for those images.
     """
-    # Keep the stored values where only a newer release reads the same file differently.
+    # A newer release of Holdfast may read the same file differently. That must not count as a
+    # change, so the stored values stay in such places.
     definition = with_earlier_reading(start.definition, records.service)
     if all(pod.image is None for pod in definition.pods):
         return definition, ()
+    # These pins come from the earlier definitions. An image that was never checked only keeps its
+    # pin if its pod type has already run with it ("proven").
     kept = kept_pins(
         definition, earlier_definitions(records), types_with_proven_image(records, definition)
     )
@@ -54,6 +57,7 @@ def image_refusals(
     That happens if a standby with another policy has checked the image, or if the policy has
     changed since the check. While the policy file cannot be read, all new images are refused.
     """
+    # `lost` means that the policy file cannot be read. `images.pin` means that it requires pins.
     if policy is None or not (policy.lost or policy.images.pin):
         return ()
     proven_types = types_with_proven_image(records, definition)

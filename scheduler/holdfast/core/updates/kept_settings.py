@@ -8,7 +8,13 @@ The finished definition does not say which settings went into it, and the leadin
 other variables. So the settings have their own record. This only matters for a scheduler with a
 single service. A service among many is stored together with its svc.yml and its variables.
 
-This module also protects the values of `-o` from a scheduler that restarts with its old variables.
+This module also protects the values of `-o`. A scheduler that starts with a changed svc.yml updates
+the service with its own variables. For example, a scheduler has MEM=1024, and an operator sets
+`-o MEM=2048`. If the scheduler later starts with a new file and still has MEM=1024, that update is
+refused. If it has MEM=4096 by then, that is the newer decision, and wins.
+
+Settings (`PresentSettings`) have two flags. `keep` says that `-o` is in effect. `at_hand` says that
+the scheduler's own environment has the secret values, which are never stored.
 """
 
 import shlex
@@ -31,7 +37,8 @@ SETTINGS_PATH = "settings"
 """The path of the record among the records of the service."""
 
 FEATURE = "kept-settings"
-"""The feature of the releases whose updates keep the settings of `-o`."""
+"""The feature that a release must know to read the record after `-o`. Earlier releases would drop
+those settings in their next update, so they must refuse the record."""
 
 _SCHEDULER_PREFIX = "FRAMEWORK_"
 """Variables with this prefix configure the scheduler, and are left out of comparisons."""
@@ -45,12 +52,13 @@ class SettingsRecord:
     """The id of the definition. Earlier releases update a service without changing this record, so
     the record only counts while this is the id of the current definition."""
     start: str
-    """The id of the definition that a scheduler was started with. `settings.at_hand` says whether
-    the environment of that scheduler has the secret values, which are not stored."""
+    """The id of the definition that a scheduler was started with when the record was made. The flag
+    `settings.at_hand` only holds for a scheduler that was started with the same definition."""
     settings: PresentSettings
-    """The settings. Their flag `keep` says that an operator has used `-o`."""
+    """The values of the variables, and their declarations in svc.yml."""
     replaced: Annotated[Mapping[str, str], OMIT_EMPTY] = field(default_factory=dict)
-    """That scheduler's own value of each variable that updates have replaced since `-o`."""
+    """That scheduler's own value of each variable that has another value in `settings`, by name. It
+    is empty unless `-o` is in effect."""
 
 
 _RECORD_CODEC = Codec(SettingsRecord)
@@ -58,7 +66,7 @@ _RECORD_CODEC = Codec(SettingsRecord)
 
 
 def settings_to_json(record: SettingsRecord) -> Record:
-    """Encode the record. After `-o`, it bars the releases whose updates would drop the settings."""
+    """Encode the record. After `-o`, the result requires `FEATURE`."""
     encoded = _RECORD_CODEC.to_json(record)
     if record.settings.keep:
         return {**encoded, REQUIRES: [FEATURE]}
@@ -80,10 +88,10 @@ class KeptSettings:
         """The records of the service."""
         self._start = start
         """The file and variables that this scheduler was started with. None if it hosts many
-        services, or if it has refused its own input."""
+        services, or if it has refused its own file or variables and runs the stored definition."""
         self._from_history = {ledger.target_id: from_history}
-        """The settings in the latest revision, by the id of its definition. They stand in for the
-        scheduler's own settings if it has refused its input."""
+        """The settings in the latest entry of the service's history of updates, by the id of its
+        definition. They are used if the scheduler has no settings of its own."""
         self._record = read_record(stored, SETTINGS_PATH, _RECORD_CODEC.from_json)
         """The record as it is to be stored. None if there is nothing to store."""
         self._written = self._record
@@ -98,9 +106,13 @@ class KeptSettings:
     def target_settings(self, held: bool = False) -> PresentSettings | None:
         """Return the settings of the target, or None if they are unknown.
 
-        Without a record, this scheduler's own settings count if the service runs this scheduler's
-        definition. They also count if `held` is True: an upgrade of Holdfast has changed a
-        ready-made svc.yml, and the service has not been updated to the new file.
+        `held` is True if an upgrade of Holdfast has changed a svc.yml that comes with Holdfast, and
+        the service has not been updated to the new file. The first source that applies counts:
+
+        1. The record, if it belongs to the target.
+        2. The history, if this scheduler has no settings of its own.
+        3. This scheduler's settings, if the target is the definition that it was started with.
+        4. This scheduler's settings, if the two definitions only differ because of that upgrade.
         """
         ledger = self._ledger
         record = self._record_of(ledger.target_id)
@@ -119,7 +131,9 @@ class KeptSettings:
         stored_start = ledger.scheduler_starts.get(start.scheduler)
         if not held or stored_start is None:
             return None
-        # The stored start lists the definitions that were made with other variables than its own.
+        # `ordered` has the ids of the definitions that were not made with this scheduler's
+        # variables, such as those from commands. These ids leave out the digests of images
+        # ("unpinned").
         has_other_settings = unpinned_target_id(ledger) in stored_start.ordered
         return None if has_other_settings else start.settings
 
@@ -133,6 +147,7 @@ class KeptSettings:
         old_settings = self.target_settings()
         has_record = self._record_of(self._ledger.target_id) is not None
         is_kept = settings is not None and settings.keep
+        # No record is needed if nothing has changed and the settings are known without one.
         if definition_changed or has_record or old_settings is None or is_kept:
             self._set_record(settings, self._start_id(), self._own_values_replaced_by(settings))
         if settings is None or not is_kept:
@@ -152,9 +167,12 @@ class KeptSettings:
         kept = record.settings
         declared_before = {setting.name for setting in kept.declared}
         declared_now = {setting.name for setting in new.declared}
+        # A variable that the new svc.yml no longer has cannot be undone.
         removed = declared_before - declared_now - new.names
         undone = []
         for name, replaced_value in sorted(record.replaced.items()):
+            # `written` is the value as it was set. `filled_in` is what goes into svc.yml, which may
+            # be the default.
             still_has_old_value = name not in removed and new.written(name) == replaced_value
             if still_has_old_value and new.filled_in(name) != kept.filled_in(name):
                 undone.append(name)

@@ -71,6 +71,7 @@ def _describe_leader(endpoints: Sequence[EndpointSpec], comes_last: bool) -> str
     text = (
         f"last, because {role}" if comes_last else f"{role}, but the plan's `steps` set the order"
     )
+    # With `switchover` in svc.yml, the leader passes the lead to another instance before it stops.
     if any(endpoint.switchover for endpoint in endpoints):
         text += "; it hands over first"
     return text

@@ -67,6 +67,7 @@ def _warn_of_pending_cleanup(records: RecordsWithTriggers, spec: PodSpec) -> Ite
     a scale-down they would serve these copies again.
     """
     for plan_name, record in sorted(records.trigger_records.items()):
+        # The plan has run for this many instances. A launched instance beyond them awaits a run.
         covered_count = record.counts.get(spec.type)
         if covered_count is not None and _has_launched(records, spec.type, covered_count):
             yield (
@@ -96,6 +97,7 @@ def _warn_of_removing_all(records: RecordsWithTriggers, spec: PodSpec) -> Iterat
 
 def _warn_of_removed_last_copies(records: RecordsWithTriggers, spec: PodSpec) -> Iterator[str]:
     """Warn if all instances hold copies of the same data, and only the removed ones serve it."""
+    # svc.yml sets `min_serving_copies` if the instances replicate their data to each other.
     if spec.min_serving_copies is None or spec.count == 0:
         return
     pods = [pod for pod in records.pods.values() if pod.type == spec.type]

@@ -49,9 +49,9 @@ def _volumes_of_removed_instances(view: View, new: ServiceSpec) -> dict[str, str
     """
     types_with_own_data = {spec.type for spec in new.pods if spec.min_serving_copies is None}
     volumes = {}
-    for departure in sorted(
-        data_departures(view, view.taken_at), key=lambda departure: departure.at
-    ):
+    # A departure is an occasion on which an instance has left its volumes. `code` says why.
+    departures = data_departures(view, view.taken_at)
+    for departure in sorted(departures, key=lambda departure: departure.at):
         if departure.code is not CauseCode.DECOMMISSIONED:
             continue
         is_being_destroyed = departure.volume in view.destroy_intents

@@ -32,6 +32,12 @@ def values_undone_by(
 
     `previous_start` is that of the same scheduler. The last of the `revisions` is what the service
     ran before this start.
+
+    A value counts as undone if all of this is true:
+
+    1. It is the same as at the scheduler's previous start, so nobody has changed it on purpose.
+    2. It differs from the value in the revision that this start replaces.
+    3. An older revision had it.
     """
     if previous_start is None or not revisions:
         return None
@@ -51,7 +57,8 @@ def values_undone_by(
     if not stale_paths:
         return None
 
-    # If the previous start was refused, its values may never have run. Those are not old values.
+    # The third condition matters if the previous start was refused. Its values then never ran, so
+    # they are new to the service although the scheduler had them before.
     unpacked = (unpack(revision.recipe) for revision in revisions[:-1])
     older = [recipe for recipe in unpacked if recipe is not None]
     older_values = [definition_values(recipe.spec) for recipe in older]
@@ -80,7 +87,8 @@ def _undone_settings(
     maybe_settings = (recipe.settings() for recipe in older)
     older_settings = [settings for settings in maybe_settings if settings is not None]
     names = {*new.names, *(setting.name for setting in new.declared)}
-    # These variables need no declaration, so they also count if the scheduler does not set them.
+    # TASKCFG_ variables go into the tasks' environment without a declaration in svc.yml. So one
+    # that the scheduler lacks is only found in the replaced revision.
     names.update(name for name in replaced_settings.names if name.startswith("TASKCFG_"))
 
     undone = []
@@ -110,6 +118,7 @@ def setting_assignments(
 ) -> list[str]:
     """Return NAME=VALUE for each of these settings. Return [] if one of the values is secret."""
     public = hiding_secrets(settings, with_all_keys(definition))
+    # `withheld` has the variables whose values are hidden.
     secret_names = set(public.withheld)
     secret_names.update(setting.name for setting in public.declared if setting.secret)
     if secret_names.intersection(names):

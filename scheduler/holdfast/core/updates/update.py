@@ -10,6 +10,10 @@ A new definition arrives in one of two ways:
   `on_scheduler_start`. The ledger stores the definition that each scheduler was last started with,
   and a start only asks for an update if it differs from that definition. So a scheduler that merely
   restarts with its old file does not undo an operator's update.
+
+Schedulers that do not lead are *standbys*, and their starts count too. A *ready-made* svc.yml is
+one that comes with Holdfast, so it can change with an upgrade. A *pin* is the digest that a
+container image is fixed to.
 """
 
 from collections.abc import Iterable
@@ -74,7 +78,11 @@ def try_update(
 def _update_problems(
     records: StoredService, definition: ServiceSpec, source: Source, policy: Policy
 ) -> tuple[Problem, ...]:
-    """Return the problems for which the definition is refused. The result is empty if it is not."""
+    """Return the problems for which the definition is refused. The result is empty if it is not.
+
+    The definition must lose nothing that exists, and must not disturb an adoption or an instance
+    that is handing its data over. It must also meet the site's policy on spread and on images.
+    """
     if _is_unchanged(records.service, definition):
         return ()
     problems = existing_service(records).refusals(definition, source, policy)
@@ -176,8 +184,9 @@ def update_by_command(
             CommandOutcome.DONE, f"{text}. `holdfast update status` shows the progress"
         )
 
-    # The operator may have edited a scheduler's file for this command. A later start of that
-    # scheduler with the edited file must not count as a new request.
+    # The operator may have edited a scheduler's own file for this command. If that scheduler starts
+    # with the edited file after a further update, it must not take the service back. So each
+    # stored start remembers the ids of the definitions that came by command (`ordered`).
     for start in list(ledger.scheduler_starts.values()):
         ledger.put_scheduler_start(start.after_update_command(unpinned_target_id(ledger)))
     text = f"{name} is being updated: {describe_differences(old_target, ledger.service)}"
@@ -189,8 +198,9 @@ def update_by_command(
 def definition_for_command(records: StoredService, definition: ServiceSpec) -> ServiceSpec:
     """Return the definition of an operator's command as the service would get it.
 
-    The region and the group role stay, because the scheduler's environment sets them. Stored values
-    also stay where only a newer release of Holdfast reads the same file differently.
+    The region and the group role stay, because the scheduler's environment sets them. A newer
+    release of Holdfast may also read the same file differently. That must not count as a change, so
+    the stored values stay in such places.
     """
     target = records.service
     definition = with_earlier_reading(definition, target)
@@ -254,8 +264,18 @@ def on_scheduler_start(
 
     `leads` is True if the scheduler leads from now on, and False for a standby. `refusals` are the
     caller's own reasons to refuse an update.
+
+    A start has one of these meanings, and only the first changes the service:
+
+    - UPDATE: the operator has changed the scheduler's file or variables.
+    - UPGRADED: a new release has changed a ready-made file. The new definition is held back.
+    - REPEATED: the scheduler has an old file, and the service was updated since.
+    - NOTHING: the service already has the scheduler's definition.
+    - UNKNOWN: the scheduler has never led the service, so its file may be for another service.
+    - OUTDATED: a later start of the same scheduler is on record.
     """
     previous = ledger.scheduler_starts.get(start.scheduler)
+    # `since` is when the scheduler joined the leader election, so it identifies the start.
     if not leads and previous is not None and start.since == previous.since:
         return SchedulerStartResult()  # This start of a standby has been handled already.
     intent = meaning_of_start(
@@ -271,7 +291,8 @@ def on_scheduler_start(
         previous = replace(start, held=True, ordered=foreign_ids)
         ledger.put_scheduler_start(previous)
     elif intent is StartMeaning.REPEATED and previous is not None:
-        # The scheduler has an old file. What is known about that file stays true.
+        # What is stored about the old file stays true: why it was refused, which definitions came
+        # by command since (`ordered`), and whether it is held back after an upgrade (`held`).
         repeated = replace(
             start, refused=previous.refused, ordered=previous.ordered, held=previous.held
         )
@@ -285,6 +306,7 @@ def on_scheduler_start(
         ids_from_commands = previous.ordered if previous is not None else ()
         _store_if_changed(ledger, replace(start, ordered=ids_from_commands), previous)
 
+    # The service keeps its definition. Warn if the scheduler's file says something else.
     if leads or intent in (StartMeaning.UNKNOWN, StartMeaning.UPGRADED):
         warning = warning_of_other_definition(ledger.service, previous, start)
         if warning is not None:
@@ -304,6 +326,7 @@ def update_by_start(
     # These need the old target, so they come before the update.
     name = ledger.service.name
     changes = describe_differences(ledger.service, definition)
+    # {} stands for the service's leaders, which are not considered here.
     warnings = data_risk_warnings(ledger, definition, {})
     if not refusals:
         refusals = try_update(ledger, definition, Source.FILE, policy)
@@ -327,8 +350,8 @@ def update_by_start(
 def may_retry_refused_start(ledger: Ledger, start: SchedulerStart) -> bool:
     """Return whether a refused start may be tried again now.
 
-    This is for a start that was refused because it asked again for instances that were handing
-    their data over. It may be tried again when those instances are gone.
+    After a scale-down, the leaving instances may hand their data over to the others. A start that
+    raises `count` again meanwhile is refused. It may be tried again when those instances are gone.
     """
     stored = ledger.scheduler_starts.get(start.scheduler)
     if stored is None or not stored.refused or ledger.uninstalling is not None:
@@ -379,6 +402,7 @@ def _assumed_previous_start(ledger: Ledger, start: SchedulerStart) -> SchedulerS
 
     That release stored no starts. The first scheduler after it counts as the one that has led.
     """
+    # `read_by` is only set in a pod whose stored definition an earlier release has made.
     was_read_by_earlier_release = any(pod.read_by is not None for pod in ledger.service.pods)
     if ledger.scheduler_starts or not was_read_by_earlier_release:
         return None
@@ -388,7 +412,8 @@ def _assumed_previous_start(ledger: Ledger, start: SchedulerStart) -> SchedulerS
 def _target_id_if_not_from(ledger: Ledger, previous: SchedulerStart | None) -> tuple[str, ...]:
     """Return the target's id if the target was not made with the variables of that start.
 
-    Otherwise return an empty tuple. The result is for `SchedulerStart.ordered`.
+    Otherwise return an empty tuple. The result is for `SchedulerStart.ordered`. While a ready-made
+    file is held back, that field shows whether the scheduler's variables are those of the target.
     """
     if previous is None or is_same_definition(previous.definition, ledger.service):
         return ()

@@ -100,8 +100,9 @@ class ShellCommandDriver(FaultDriver):
     def _request_undo_if_due(self) -> None:
         context = self.context
         spec = context.run.spec
-        # `undo` normally waits for the end of `cmd`. A drill that is cut short interrupts a `cmd`
-        # from svc.yml, and does not wait for the next retry to say so.
+        # The scheduler's process normally runs `undo` only after `cmd` has ended. If the drill is
+        # cut short, it must interrupt a `cmd` from svc.yml instead. That request is sent
+        # immediately, even if no retry is due.
         interrupts = context.is_cut_short and spec.fault is Fault.COMMAND
         is_retry_due = context.now - self._undo_requested_at >= UNDO_RETRY_SECONDS
         if not is_retry_due and interrupts == self._requested_interrupt:
@@ -225,6 +226,7 @@ class LostDiskDriver(ShellCommandDriver):
         """Return the targets with local data that still have their original volumes."""
         ledger = self.context.ledger  # The service's current records.
         run = self.context.run
+        # An instance was replaced if it has retired its volumes since the fault was requested.
         fault_requested_at = run.ordered_at or 0.0
         replaced_names = {
             retired.pod for retired in ledger.retired.values() if retired.at >= fault_requested_at
@@ -238,12 +240,13 @@ class LostDiskDriver(ShellCommandDriver):
     def _try_replace(self, name: str) -> None:
         """Replace the instance once Mesos misses its tasks, if enough peers have its data."""
         context = self.context
-        availability = context.view.maintenance
+        availability = context.view.maintenance  # It says which instances are down or in doubt.
         if context.ledger.pods[name].has_live_tasks:
             return
         # A peer that is down, is not ready, or has stopped reporting does not count as a copy.
         doubtful_names = {*availability.down, *availability.unready, *availability.overdue_reports}
         doubtful_peers = [other for other in doubtful_names if type_of(other) == type_of(name)]
+        # Ask whether the data has enough copies without this instance and those peers.
         at_risk = only_copies(context.view, sorted({name, *doubtful_peers}), data_only=True)
         if name in at_risk:
             self._why_not_replaced = at_risk[name]

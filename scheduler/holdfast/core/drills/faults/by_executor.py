@@ -13,6 +13,10 @@ old by then, and the stored deadline is by the clock of the previous scheduler.
 In the drill's record, `context.run`, `targets` are the executors that are hit. `ordered_at` is the
 time of the request for the fault, `fault_at` the time at which it took effect (None until that is
 confirmed), and `phase_at` the start of the current phase, such as the undoing.
+
+A drill is *cut short* if one of its checks fails (`fail_check`), or if an outside event spoils the
+test (`stop_drill`). A report has a `FaultState` for the fault: when it `began` and `ended`, each
+None until then, and any `failure`.
 """
 
 from holdfast.core.drills import kinds
@@ -108,7 +112,8 @@ class ExecutorFaultDriver(FaultDriver):
                 target, MAIN_FAULT_ID, self._action, requested_at, context.run.deadline
             )
         elif context.executors.ensure_clock_known(target, context.now):
-            # The executor has reported, but has not got the previous scheduler's instruction.
+            # The executor has reported, but has not got the previous scheduler's instruction. An
+            # inherited drill is stopped and does not fail, so no error text is needed.
             self._give_up("")
 
     def _give_up(self, error: str) -> None:
@@ -123,6 +128,7 @@ class ExecutorFaultDriver(FaultDriver):
             context.stop_drill("the scheduler changed before the fault began")
         elif not all(context.remaining_tasks(target) for target in run.targets):
             context.stop_drill("its target has ended for another reason, before the fault began")
+        # The subscription to Mesos has ended or begun anew since the fault was requested.
         elif context.view.mesos_link.changed_at > (run.ordered_at or 0.0):
             context.stop_drill("the master was lost before the fault began")
         else:
@@ -138,6 +144,7 @@ class ExecutorFaultDriver(FaultDriver):
             if state is not None and state.began is not None:
                 begin_times.append(context.executors.to_scheduler_time(target, state.began))
 
+        # A freeze or a full volume has a duration, and a kill has none.
         if kinds.has_duration(run.spec):
             has_begun = len(begin_times) == len(run.targets)
         else:
@@ -207,7 +214,12 @@ class ExecutorFaultDriver(FaultDriver):
         return all(task.dead for task in pod.tasks)
 
     def undo(self) -> bool:
-        """End the fault on all targets. Return True once that is confirmed, or has failed."""
+        """End the fault on all targets. Return True once that is confirmed, or has failed.
+
+        1. A simulated reboot first kills its frozen tasks, for at most `REBOOT_SECONDS`.
+        2. Cancel the fault wherever it is not over. That thaws the tasks, or frees the volume.
+        3. Wait until no kill can arrive any more, and then decide the check UNDONE.
+        """
         context = self.context
         run = context.run
         pending_targets = [target for target in run.targets if not self._is_over(target)]
@@ -236,7 +248,8 @@ class ExecutorFaultDriver(FaultDriver):
         run = context.run
         if run.spec.fault not in kinds.SIMULATED_REBOOTS or context.is_cut_short:
             return False
-        # At the deadline the executors have thawed the tasks by themselves.
+        # At the deadline the executors thaw the tasks by themselves. If the undoing began after
+        # that, no frozen task is left to kill.
         undoing_began_in_time = run.phase_at < (run.deadline or 0.0)
         return undoing_began_in_time and context.now < run.phase_at + REBOOT_SECONDS
 
@@ -298,6 +311,7 @@ class ExecutorFaultDriver(FaultDriver):
         context = self.context
         run = context.run
         went_unnoticed = run.expects_failure and run.noticed_at is None and not context.is_cut_short
+        # The fault has ended clearly before its deadline.
         ended_early = (run.undone_at or context.now) < (run.deadline or 0.0) - REBOOT_SECONDS
         if went_unnoticed and ended_early and not self._any_target_remains():
             context.stop_drill(

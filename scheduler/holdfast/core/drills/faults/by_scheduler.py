@@ -129,6 +129,7 @@ class MoveDriver(_OperatorCommandDriver):
         moves = []
         for name in run.instances:
             move = self.context.ledger.moves.get(name)
+            # `move.ordered` is the time at which the move was requested.
             if move is not None and move.ordered == run.ordered_at:
                 moves.append(move)
         return moves
@@ -146,8 +147,11 @@ class MoveDriver(_OperatorCommandDriver):
     def _check_progress(self, move: Move) -> None:
         """Cut the drill short if the move has failed, was cancelled, or is blocked for too long."""
         context = self.context
+        # Why the move waits, if it does. A wait is `blocked` if it may last until an operator acts.
         wait = context.view.move_waits.get(move.pod)
         if move.phase is MovePhase.FAILED:
+            # `avoid` has the hosts that the move has tried in vain. If it never had a destination,
+            # nothing was tested.
             has_tried_an_agent = move.target_host or move.avoid
             if has_tried_an_agent:
                 context.fail_check(
@@ -158,8 +162,10 @@ class MoveDriver(_OperatorCommandDriver):
         elif move.phase is MovePhase.CANCELLED:
             context.stop_drill(f"the move of {move.pod} was cancelled")
         elif wait is not None and wait.blocked:
-            # A move with a destination waits for the permission to stop the instance. That may take
-            # longer: it can need the service's disruption check, or a change of the leader.
+            # A move that has a destination (`target`) waits for the permission to stop the
+            # instance. That may take longer: the service's own check may have to approve the stop,
+            # or the instance may first have to hand its lead over. So the limit is the drill's
+            # `max-recovery`.
             limit = FIND_AGENT_SECONDS if move.target is None else context.run.spec.max_recovery
             if context.now - wait.since > limit:
                 context.stop_drill(f"{move.pod} cannot move: {wait.text}")
@@ -180,8 +186,9 @@ class MoveDriver(_OperatorCommandDriver):
 class RestoreTestDriver(_OperatorCommandDriver):
     """The driver of RESTORE_BACKUP: the last backups are restored beside the service, and tested.
 
-    Each backup in svc.yml has a plan for this test. The driver starts one *run* (execution) of that
-    plan. A `RunBook` gives access to the stored runs of a plan, and to their results.
+    Each backup in svc.yml has a plan for this test, whose name `trial_plan` returns. The driver
+    starts one *run* (execution) of that plan. A `RunBook` gives access to the stored runs of a
+    plan, and to their results.
     """
 
     def begin(self) -> None:
