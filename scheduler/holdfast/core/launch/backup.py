@@ -4,6 +4,10 @@ Each section of `backups` in svc.yml adds one task to its pod. That task runs Ho
 program*, which gets a `Work` as its argument: what to do, where in the repository, and the shell
 commands of the section. To the executor this is an ordinary command, so the executors of earlier
 releases can run it too.
+
+The work's *mode* says whether the task makes a backup, restores one, or tests one (VERIFY). A
+*repository* is the place that stores the backups, with one *folder* for each instance and section.
+A `Pod` is the stored record of one instance.
 """
 
 from __future__ import annotations
@@ -32,7 +36,8 @@ from holdfast_executor.contract.encryption import ENV_SCRATCH, SCRATCH
 from holdfast_executor.contract.launch import TaskLaunch
 
 MOST_STEPS = 100
-"""How many steps of one shell command are monitored for a failure that `set -e` would miss."""
+"""A *step* is a statement in a shell command whose failure `set -e` would miss. The backup
+program monitors at most this many steps of one command."""
 
 CLEAN_UP_SECONDS = 8
 """The least grace period of a test restore, in which it deletes its copy of the data."""
@@ -55,7 +60,8 @@ class BackupFacts:
     data: Sequence[str] = ()
     """The ids of the volumes whose data the backup has."""
     witnesses: Sequence[str] = ()
-    """Other folders of the service in the repository. A new folder must have their password."""
+    """Other folders of the service in the repository. The program checks its password against them
+    before it creates a folder, so that all folders have the same password."""
     timeout: float = 0.0
     """The seconds that are left for the task, or 0 for no limit."""
     source: BackupSource | None = None
@@ -114,7 +120,8 @@ def as_backup(
     if record is not None:
         mode = mode_of(pod, record, backup)
     else:
-        mode = Mode.RESTORE if pod.restore_source else Mode.BACK_UP  # `source` is a pending restore
+        # `restore_source` is the backup from which the instance is being restored, if any.
+        mode = Mode.RESTORE if pod.restore_source else Mode.BACK_UP
     local_volumes = [
         SavedVolume(volume.id, volume.path, volume.size_mb) for volume in pod.local_volumes
     ]
@@ -127,10 +134,13 @@ def as_backup(
         count=facts.count,
         folder=backup_folder(service, pod.name, backup.name),
         commands=Commands(
+            # The `member` command chooses the one instance that backs up for all. A run with the
+            # parameter ANY_MEMBER skips that choice.
             member="" if ANY_MEMBER in launch.environment else backup.member,
             before=backup.before,
             command=task.cmd if backup.snapshot is SnapshotMode.COMMAND else "",
             after=backup.after,
+            # UNPACK is no shell command: the program itself unpacks the saved files.
             restore="" if backup.restore == UNPACK else backup.restore,
             restore_check=backup.restore_check,
             verify=backup.verify,
@@ -145,6 +155,7 @@ def as_backup(
         replicated=bool(facts.replicated),
         external=facts.external,
         data=tuple(facts.data),
+        # A backup with a class of data may only be read by a release that knows the policy.
         requires=(*requires, *([GUARDRAILS_FEATURE] if facts.data_class else [])),
         data_class=facts.data_class,
         readable=facts.readable,
@@ -155,6 +166,7 @@ def as_backup(
         servers=tuple(facts.servers),
         sections=facts.sections,
         last_run=facts.last_run,
+        # TRIAL names the backup to test. Without it, "" stands for the last backup.
         backup_id=environment.get(TRIAL, "") if mode is Mode.VERIFY else "",
         timeout=facts.timeout,
         memory_mb=task.memory_mb,
@@ -163,7 +175,8 @@ def as_backup(
         has_agents_hostname=facts.has_agents_hostname,
     )
 
-    # A restore, and the check before it, read a backup that another service may have made.
+    # A restore, and the check before it, read a given backup. Its `service` and `instance` are
+    # empty unless another service or another instance has made it.
     source = pod.restore_source if mode is Mode.RESTORE else facts.source
     if source is not None:
         source_service = source.service or service
@@ -184,7 +197,7 @@ def as_backup(
         environment=environment,
         repository=backup.repository,
         reports=True,  # the task reports its progress
-        beside=launch.container is not None,  # the program is mounted into the image
+        beside=launch.container is not None,  # with an image, mount the program into it
     )
 
 

@@ -6,6 +6,9 @@ a `BackupFacts`, which this module fills from the ledger (the service's records 
 A *run* is one numbered execution of a backup for a pod type, and a *turn* is one instance's part in
 it. The instances of a pod with `min-serving-copies` share their data, so they can only be restored
 together, from one run.
+
+The *repository* stores the backups, in one folder for each instance and each section of `backups`
+in svc.yml. A *server* is a task that runs for ever, and a *job* is one that ends by itself.
 """
 
 import hashlib
@@ -34,7 +37,7 @@ MOST_VOLUMES = 50
 """A longer list of volume ids is replaced by its digest, to keep the launch small."""
 
 WITNESSES = 4
-"""How many other folders of the repository are named for the check of the password."""
+"""How many other folders the launch names. The program checks its password against these."""
 
 MOST_LEAVING = 3
 """How many of the instances that are being decommissioned are named."""
@@ -53,6 +56,7 @@ def backup_facts(
     backup, service = task.backup, ledger.service
 
     record, turn = pod.task(task.name), ledger.turn_of(pod.name, task.name)
+    # `plan_run` is the run for which the task is launched.
     if turn is not None and (record is None or record.plan_run != turn.run):
         turn = None  # the turn is for another launch than this one
 
@@ -61,6 +65,7 @@ def backup_facts(
     covers_all_instances = is_for_all or spec.min_serving_copies is not None
     own_folder = backup_folder(service.name, pod.name, backup.name)
     other_folders = (folder for folder in _expected_folders(ledger) if folder != own_folder)
+    # The count in the current svc.yml wins over that in `spec`, which may be an older version.
     target_counts = (other.count for other in service.pods if other.type == pod.type)
     return BackupFacts(
         last_run=_last_run(ledger, BackupSubject(task.name, pod.name)),
@@ -68,9 +73,10 @@ def backup_facts(
         data=_covered_volumes(ledger, spec, pod, covers_all_instances),
         witnesses=_first_distinct(other_folders, WITNESSES),
         timeout=_seconds_left(turn, now) if turn else 0.0,
-        source=turn.source if turn else None,
+        source=turn.source if turn else None,  # the backup to check before a restore
         external=bool(writable_mounts(spec)),
         whole_runs=() if is_for_all else _complete_runs(ledger, spec, pod, task.name),
+        # With STOP, the instance's other tasks are stopped for the backup.
         killed=_killed(spec, pod) if backup.snapshot is SnapshotMode.STOP else (),
         servers=sorted(spec.vital_tasks),
         sections={
@@ -103,8 +109,8 @@ def _leaving(ledger: Ledger, spec: PodSpec) -> list[str]:
 def _replicated_volumes(ledger: Ledger, spec: PodSpec, pod: Pod) -> list[SavedVolume]:
     """Return the volumes in Ceph that the instance's executor has.
 
-    After the records were rebuilt, such a volume has no record until Ceph has responded. It then
-    gets the size in svc.yml.
+    If the scheduler has lost its records and has rebuilt them from Mesos, such a volume has no
+    record until Ceph has listed it. Meanwhile the size in svc.yml is used.
     """
     size_by_path = {volume.path: volume.size_mb for volume in spec.all_volumes}
     size_by_id = {volume.id: volume.size_mb for volume in volumes_of(ledger, pod)}
@@ -115,14 +121,20 @@ def _replicated_volumes(ledger: Ledger, spec: PodSpec, pod: Pod) -> list[SavedVo
 
 
 def _last_run(ledger: Ledger, backup_of: BackupSubject) -> int:
-    """Return the run whose backup the task should find in its repository, or 0 for none."""
+    """Return the run whose backup the task should find in its repository, or 0 for none.
+
+    That is the run of the instance's last good backup. But if svc.yml has switched to another
+    repository since that backup, the new repository cannot have it. `backup_of` names the backup's
+    plan and, as `owner`, the instance.
+    """
     record = ledger.backups.get(backup_of.plan)
-    in_former_repository = ledger.observed.backups_in_previous_repository.get(backup_of)
-    if record and in_former_repository is not None:
-        last_made = record.made.get(backup_of.owner)
-        if in_former_repository == last_made:
+    time_in_former_repository = ledger.observed.backups_in_previous_repository.get(backup_of)
+    if record and time_in_former_repository is not None:
+        time_of_last_backup = record.made.get(backup_of.owner)
+        if time_in_former_repository == time_of_last_backup:
             return 0  # svc.yml names another repository by now
     results = ledger.results.get(backup_of)
+    # `good` is the last try that has succeeded.
     if results and results.good and results.good.backup_id:
         return results.good.run
     return 0
@@ -131,9 +143,13 @@ def _last_run(ledger: Ledger, backup_of: BackupSubject) -> int:
 def _killed(spec: PodSpec, pod: Pod) -> list[str]:
     """Return the tasks that were stopped for this backup, and did not end cleanly.
 
-    Their files may be inconsistent. These are jobs that were still running, servers that outlasted
-    their grace period, and servers that a failover has cut off. A server without a grace period is
-    meant to be killed.
+    Their files may be inconsistent. There are three kinds:
+
+    - A job that was still running.
+    - A task that was killed after its grace period. A task without a grace period does not count,
+      because it is meant to be killed.
+    - A server that was cut off from its Ceph volumes, because the instance has failed over to
+      another agent.
     """
     with_grace_period = {task.name for task in spec.tasks if task.kill_grace_period}
     server_launches = (task.launched_at for task in pod.tasks if not spec.ends(task.name))
@@ -145,9 +161,11 @@ def _killed(spec: PodSpec, pod: Pod) -> list[str]:
             continue
         if task.state is not TaskState.KILLED and not was_cut_off:
             continue
-        # A job that was not launched again still has the reason of an earlier backup's stop.
+        # A job may still have the record of its stop for an earlier backup. So it counts only if it
+        # has ended (`since`) after the servers were last launched.
         is_job = spec.ends(task.name)
         was_interrupted = task.since >= last_server_launch if is_job else was_cut_off
+        # CUT_SHORT means that the task's last message reports a kill after the grace period.
         outlasted_grace_period = task.name in with_grace_period and (
             Sign.CUT_SHORT in signs_in(task.message.text)
         )
@@ -157,7 +175,11 @@ def _killed(spec: PodSpec, pod: Pod) -> list[str]:
 
 
 def _complete_runs(ledger: Ledger, spec: PodSpec, pod: Pod, plan: str) -> list[int]:
-    """Return the runs that retention must keep, because the instances are restored together."""
+    """Return the runs whose backups must not be deleted as old.
+
+    Instances that share their data need a run in which all of them have made a backup. So the last
+    such run is kept, and each later run that can still become complete.
+    """
     log = ledger.runs.get(plan)
     if spec.min_serving_copies is None or log is None:
         return []
@@ -171,7 +193,7 @@ def _complete_runs(ledger: Ledger, spec: PodSpec, pod: Pod, plan: str) -> list[i
 
 
 def _seconds_left(turn: BackupTurn, now: float) -> float:
-    """Return the task's time limit. A turn whose clock has not started has no deadline yet."""
+    """Return the task's time limit. Until the turn has a deadline, all its `seconds` are left."""
     seconds = turn.deadline - now if turn.deadline else turn.seconds
     return max(1.0, seconds - REPORT_SECONDS)
 
@@ -207,9 +229,10 @@ def _volume_ids(ledger: Ledger, spec: PodSpec, pod: Pod) -> Iterator[str]:
 def _expected_folders(ledger: Ledger) -> Iterator[str]:
     """Yield the service's folders that should exist in the repository, the most certain first."""
     service = ledger.service
-    yield index_folder(service.name)
+    yield index_folder(service.name)  # the folder that lists the others
     for plan, (_, backup) in service.backups.items():
         if plan in ledger.backups:
+            # `made` has the instances that have made a good backup.
             for instance in ledger.backups[plan].made:
                 yield backup_folder(service.name, instance, backup.name)
     for pod, backup in service.backups.values():

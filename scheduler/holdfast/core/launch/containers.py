@@ -49,6 +49,7 @@ def executor_container(
             "network_infos": [_network_info(pod, network, ports) for network in pod.networks],
             "volumes": [*volumes, *replicated],
             "linux_info": _linux_info(ipc_mode, shm_size_mb, seccomp),
+            # Only a few rlimits are requested here. The executor sets each task's rlimits.
             "rlimit_info": _rlimit_info(raised_limits(pod)),
         }
     )
@@ -63,6 +64,7 @@ def task_container(service: str, pod: PodSpec, index: int, task: TaskSpec) -> Js
     if pod.image is None:
         return None
     ipc_mode = task.ipc_mode
+    # `pod.ipc` is the pair of the pod's IPC mode and the size of its /dev/shm.
     if not task.has_own_ipc and pod.ipc != (None, None):
         # Without a mode, Mesos gives an image a /dev/shm of its own, and not that of the pod.
         ipc_mode = IpcMode.SHARE_PARENT

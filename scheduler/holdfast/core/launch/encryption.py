@@ -4,7 +4,8 @@ The executor unlocks each encrypted volume before it starts a task. The core nev
 a key. It puts a *reference* into the launch, and the engine replaces that with the value just
 before it sends the launch. A reference has the form `VOLUME_ID[@ORIGIN]:[SECRET]`:
 
-- ORIGIN is given for a clone, and is the id of the volume that the key was made for.
+- ORIGIN is given for a volume that was cloned from another, and so shares its key. It is the id of
+  the volume that the key was made for.
 - SECRET is the path of the secret that the key is derived from. Without it, the scheduler has made
   and stored the key.
 """
@@ -21,7 +22,8 @@ from holdfast_executor.contract.encryption import VolumeKey, disk_path
 from holdfast_executor.contract.replicated import replicated_ids
 
 UNPROVEN = "0" * 32
-"""Stands for the kernel's identifier of a key until an executor has reported the real one."""
+"""The kernel derives an identifier from each key, by which the executor recognizes the right
+key. This placeholder is sent until an executor has reported the real identifier."""
 
 
 def volume_keys(

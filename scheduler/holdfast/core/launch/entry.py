@@ -15,24 +15,28 @@ def entry_of(pod: PodSpec, task: TaskSpec, agent: AgentFeatures | None = None) -
     """Return the task's `Entry`, or None if Mesos can start the task by itself.
 
     `agent` says where the agent keeps its images, if that is known.
+
+    An `Entry` with `config={}` makes the executor ignore the image's config. Without a `config`,
+    the executor reads that config on the agent.
     """
     if task.backup is not None:
-        # A backup task stays root and ignores the image's config, but the image may have no shell.
+        # A backup task stays root and ignores the image's config. It needs an `Entry` only if the
+        # pod sets host names, or if a task has no `cmd`, because the image may then lack a shell.
         is_needed = pod.hostnames or any(other.runs_image for other in pod.tasks)
         return Entry(config={}) if is_needed else None
     # A task `runs_image` if it has no `cmd`, and so runs the image's entrypoint.
     if not (task.runs_image or task.user or pod.mounts_into_image or pod.hostnames):
         return None
 
-    # "" selects the image's own user. "root" changes nothing, so the service's `user` remains.
+    # Without a `user` in the task, an image's entrypoint runs as the image's own user, which ""
+    # selects. For a `cmd`, "root" means that the executor does not switch the user.
     user = task.user or ("" if task.runs_image else "root")
     stop_signal = str(task.kill_signal or "")
     entry = Entry(task.entrypoint, task.args, user, stop_signal, paused=task.cmd == SLEEP)
     if agent is not None:
         entry = entry._replace(store=agent.image_store, archives=agent.registry)
 
-    # The *pin* is what the scheduler has read of the image in its registry. Without it, the
-    # executor reads the image's config on the agent.
+    # The *pin* is what the scheduler has read of the image in its registry, with its config.
     if pod.pin is None or pod.pin.config is None:
         return entry
     image = pod.pin.config

@@ -47,10 +47,12 @@ def executor_info(
 
     `holding` has the reserved resources as Mesos messages, and `replicated` the mounts of the
     instance's volumes in Ceph. `cached` lets the agent take the executor from its fetcher cache.
+    `index` is the 0 of `db-0`.
 
-    The executor normally downloads the pod's verified files and its *runtimes* (packaged programs
-    that the scheduler serves) itself. After it has failed at that, the agent's fetcher gets the
-    files in `for_agent`, and with `agent_fetches_runtimes` the runtimes.
+    The executor normally downloads two things itself: the pod's `uris` that have a checksum
+    (`spec.downloads`), and its *runtimes*, which are packaged programs that the scheduler serves.
+    After it has failed at that, the agent's fetcher takes over. `for_agent` then has the URIs for
+    the agent, and `agent_fetches_runtimes` is True.
     """
     uris = agent_uris(spec, for_agent)
     container = executor_container(service.name, spec, index, reservation.ports, replicated)
@@ -60,6 +62,7 @@ def executor_info(
         f"{spec.type}-{index}",
         executor_id,
         framework_id,
+        # The executor's own cpus and memory, and all persistent volumes.
         [*share, *as_mounted(holding.volumes, reservation, spec)],
         settings,
         grace=max(task.kill_grace_period for task in spec.tasks),
@@ -74,7 +77,7 @@ def executor_info(
         info["labels"] = as_labels({**release_labels(), **download_labels(spec)})
     if container:
         info["container"] = container
-    if settings.secret_space is None:
+    if settings.secret_space is None:  # the scheduler sends the values of secrets itself
         return info
     # On DC/OS, the agent fetches the pod's secrets from the secret store.
     return confidential.with_references(info, spec, settings.secret_space)

@@ -4,6 +4,9 @@ An upgrade of the scheduler restarts no task, so executors of earlier releases k
 task that joins such an executor may need a *feature* that the executor does not have. The instance
 must then restart first.
 
+`launch_volumes` and `pull_of` build two parts of a task's launch. They are here because they also
+decide which features the launch needs.
+
 Each ExecutorInfo has labels with the executor's version and features. It is stored with the
 instance, and Mesos keeps it too, so it survives the loss of the scheduler's records.
 """
@@ -113,12 +116,16 @@ def launch_volumes(spec: PodSpec) -> tuple[Volume, ...]:
 def pull_of(spec: PodSpec, task: TaskSpec, store: str = "") -> Pull | None:
     """Return instructions for the executor's own pull of the image, or None if it needs none.
 
-    None keeps the launch acceptable to executors that lack this feature. `store` is the agent's
-    --docker_store_dir.
+    The agent normally pulls the image. The executor does so if the scheduler has found the image's
+    layers in its registry (the *pin*). It also does so if the task needs a recent executor anyway.
+    Otherwise the result is None, so that an executor without this feature can still run the task.
+
+    `store` is the agent's --docker_store_dir.
     """
-    if spec.pin and spec.pin.source:  # the scheduler has found the image's layers in its registry
+    if spec.pin and spec.pin.source:
         return Pull(store, spec.pin.source, spec.pin.blobs, bool(spec.networks))
     has_registry_login = any(secret.env_key == ENV_LOGIN for secret in spec.secrets)
+    # An *entry* makes the executor start the task itself, as for the image's own entrypoint.
     needs_newer_executor = (
         has_registry_login or spec.mounts_into_image or entry_of(spec, task) is not None
     )
@@ -128,7 +135,8 @@ def pull_of(spec: PodSpec, task: TaskSpec, store: str = "") -> Pull | None:
 def features_required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
     """Return the features that any launch of the task can require.
 
-    A launch computes its own requirements, so this builds a sample with all that the task may use.
+    A `TaskLaunch` derives the features that it `requires` from its fields. So this builds a sample
+    launch that sets every field which the task may use.
     """
     is_backup = task.backup is not None
     config_owners = spec.tasks if is_backup else (task,)  # a restore gets the files of all tasks
@@ -147,7 +155,7 @@ def features_required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
         pull=pull_of(spec, task),
         reports=is_backup,
         mounts=() if spec.mounts_into_image else None,
-        beside=is_backup and spec.image is not None,
+        beside=is_backup and spec.image is not None,  # mounts the backup program into the image
         volumes=launch_volumes(spec),
     )
     return sample.requires.union([features.PORT_CHECKS] if task.port_checks else [])
@@ -158,9 +166,10 @@ def missing_features_for(
 ) -> list[str]:
     """Return the features that the instance's running executor lacks to launch a task of `spec`.
 
-    `running_spec` is the definition with which the live tasks were launched. If `spec` differs from
-    it, the features of all tasks count. An update is a good moment to restart the executor, and a
-    later backup or recovery is not.
+    `running_spec` is the definition with which the live tasks were launched. If `spec` is the same,
+    only the features of this task count. If it differs, this is an update, and the features of all
+    tasks count. The executor then restarts during the update, and not later when a backup or a
+    recovery needs the feature.
     """
     release = release_of(pod.executor)
     if release.lacks_nothing:
@@ -168,6 +177,7 @@ def missing_features_for(
     if running_spec is None or not pod_changed(running_spec, spec):
         return release.lacks(features_required_by(spec, spec.task(task)))
     of_all_tasks = (name for other in spec.tasks for name in features_required_by(spec, other))
+    # Any new definition may rely on its commands running in bash.
     return release.lacks((features.BASH, *of_all_tasks))
 
 
@@ -180,7 +190,10 @@ def describe_missing_features(pod: Pod, lacking: Iterable[str]) -> str:
 
 
 def unmeasured_volume_warnings(service: ServiceSpec, pods: Mapping[str, Pod]) -> Iterator[str]:
-    """Yield a message for each pod type with a `grow` rule whose executors measure no volumes."""
+    """Yield a message for each pod type with a `grow` rule whose executors measure no volumes.
+
+    Such a rule enlarges a volume that is nearly full. Old executors do not report how full it is.
+    """
     for spec in service.pods:
         if not any(volume.grow for volume in spec.volumes):
             continue

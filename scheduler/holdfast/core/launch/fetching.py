@@ -22,8 +22,9 @@ from holdfast_executor.contract import DOWNLOADS_LABEL, FETCHED_FOLDER, download
 def handed_to_agent(pod: Pod, spec: PodSpec) -> set[str]:
     """Return the downloads that the agent fetches for the instance's next executor.
 
-    The agent gets only the files that the executor has failed to get. If the agent has failed too,
-    or has fetched a wrong file, the result is empty and the executor tries all of them again.
+    The two take turns. If the executor has failed to get a file, the agent gets that file, besides
+    those that it had last time. If the agent has failed, or has fetched a file that the executor
+    then rejected, the result is empty and the executor tries all files again.
     """
     error = _executor_fetch_error(pod) if spec.downloads else ""
     if not error:
@@ -35,7 +36,7 @@ def handed_to_agent(pod: Pod, spec: PodSpec) -> set[str]:
     # The error names no file if the program has crashed, or if a secret is part of the name.
     failed = candidates & (named_in_error or candidates)
     handed_last_time = candidates.intersection(fetched_by_agent(pod))
-    if failed <= handed_last_time:
+    if failed <= handed_last_time:  # the agent has fetched them, and they were wrong
         return set()
     return failed | handed_last_time
 

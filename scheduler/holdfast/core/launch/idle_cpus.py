@@ -4,8 +4,9 @@ An agent limits a container to the CPUs of its executor and of its running tasks
 is stopped, its reserved CPUs would be unused, and the restore would be throttled. So such work gets
 an executor of its own that takes those CPUs, and that ends with the work.
 
-The executor takes them, and not the backup's task, for the case that the task cannot be killed.
-The server can then still start: it joins this executor with a minimal share, and uses its CPUs.
+Why does the executor take them, and not the backup's task? That task may hang and be impossible to
+kill. If it held the CPUs, the server could never start again. As it is, the server is launched in
+this executor with LEAST_CPUS, and can use all CPUs of their common container.
 """
 
 from collections.abc import Mapping
@@ -36,6 +37,7 @@ def with_idle_cpus(executor: Json, requirement: Requirement, pod: Pod) -> Json:
     spec = requirement.spec
     is_restore = requirement.tasks == (pod.restore_task,)
     plan_name = (requirement.run or "").rpartition("/")[0]  # a run's id is PLAN/NUMBER
+    # `stops_for` is true for the plan of a backup for which all other tasks are stopped.
     if not is_restore and not spec.stops_for(plan_name):
         return executor
 

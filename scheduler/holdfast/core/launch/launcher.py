@@ -5,6 +5,11 @@ new tasks, in the state STAGING. And the caller gets the offer operations for an
 engine stores the record before it sends that call, so no task ever runs without a record.
 
 The tasks either start with a new executor, or *join* the instance's running executor.
+
+A `Requirement` names the instance and its tasks to start. Its *config id* identifies the version of
+svc.yml, or *definition*, to use. Its `run` is set if the tasks start for one execution of an
+operator's plan or of a backup, such as `backup-daily/3`. A task reaches its *goal* when it has
+become available, or has finished if it is a one-off task.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -68,24 +73,29 @@ class Launcher:
         """
         ledger, name = self._ledger, requirement.name
         service = ledger.configs[requirement.config_id]
-        # A new instance runs the hook `create` before its first task.
+        # A new instance has no record yet. It runs svc.yml's hook `create` before its first task.
         previous = ledger.pods.get(name) or Pod(
             requirement.spec.type, requirement.index, pending_hook=CREATE_HOOK
         )
         finished = ledger.configs.finished_tasks(previous)  # the one-off tasks that have completed
 
+        # 1. Choose the executor.
         if requirement.joins_executor:
             executor = previous.executor
         else:
             executor = self._new_executor(requirement, placement, previous)
+        # An executor that was started for a backup or a restore holds most of the tasks' CPUs.
         spec = with_cpus_left_by(executor, requirement.spec)
+        # 2. Store the instance's new record.
         on_agent = _for_launch_on(ledger, previous, placement.reservation.agent_id)
         tasks = self._task_records(requirement, on_agent, now)
 
+        # This marks the reservation as used if an earlier task may have written data there.
         reservation = reservation_for_launch(previous, placement.reservation, spec)
         stamps = None
         if checks_stamps(executor):
-            # Each launch raises a counter in the volumes, by which an older copy is recognized.
+            # A *stamp* is an id and a counter in a volume. Each launch raises the counter, so the
+            # executor notices if the volume has been exchanged for an older copy.
             reservation, stamps = assign_launch_number(ledger, reservation, now)
         pod = replace(
             previous,
@@ -93,14 +103,15 @@ class Launcher:
             tasks=tasks,
             executor=executor,
             tasks_counted_as_done=_done_without_record(requirement, previous, finished, tasks),
-            pending_restart=previous.pending_restart
-            if requirement.joins_executor
-            else None,  # a new executor is a restart
+            # A new executor carries out any restart that was pending.
+            pending_restart=previous.pending_restart if requirement.joins_executor else None,
         )
         ledger.put_pod(pod)
-        ledger.key_effects += keys_to_make(  # the keys of new encrypted volumes
+        # The engine must generate a key for each new encrypted volume.
+        ledger.key_effects += keys_to_make(
             ledger.service.name, previous.reservation, placement.reservation
         )
+        # 3. Build the messages to Mesos, and the log lines.
         retention_lines = self._suspend_retention(requirement, pod)
 
         launch = Launch(
@@ -120,6 +131,7 @@ class Launcher:
             stamps=stamps,
             other_peers={
                 variable: ledger.addresses[pod_type].all()
+                # svc.yml may ask for the addresses of other pod types, each in a variable.
                 for variable, pod_type in asked_peers(service, spec).items()
             },
         )
@@ -164,7 +176,8 @@ class Launcher:
     def _suspend_retention(self, requirement: Requirement, pod: Pod) -> list[str]:
         """Record the launched backup tasks that must delete no old backup. Return a line for each.
 
-        That is the case while a restore may need one of the instance's backups.
+        A backup task normally deletes old backups, by `keep` and `prune` in svc.yml. It must not
+        while a restore may need one of the instance's backups.
         """
         log_lines = []
         for spec in map(requirement.spec.task, requirement.tasks):
@@ -188,6 +201,7 @@ class Launcher:
             # no previous task runs. If Mesos reports one all the same, the scheduler kills it.
             vanished = [task for task in pod.tasks if not task.dead]
             if vanished:
+                # Store their ids, so that they are not taken for a sign of outdated records.
                 self._ledger.give_up(task.id for task in vanished)
             for task in vanished:
                 tasks[task.name] = replace(
@@ -228,20 +242,24 @@ class Launcher:
         is_retry = previous is not None and is_same_definition(previous.config_id)
 
         # The crash backoff continues only after a recent failure under the same definition.
-        failures, not_before = 0, 0.0
+        failure_count, backoff_ends_at = 0, 0.0
         if previous is not None and is_retry and now - previous.backoff_ends_at <= STEADY_SECONDS:
-            failures, not_before = previous.failure_count, previous.backoff_ends_at
+            failure_count, backoff_ends_at = previous.failure_count, previous.backoff_ends_at
 
-        # `reached` is the config id under which the task last reached its goal. A new run of a plan
-        # must reach the goal again, and so must a vital task that returns to that definition.
-        reached = (
+        # The task keeps the config id under which it last reached its goal. In a new run of a plan,
+        # it must reach the goal again.
+        goal_config_id = (
             previous.goal_reached_under if previous is not None and not requirement.run else None
         )
-        if reached and is_vital and not is_retry and is_same_definition(reached):
-            reached = None
+        # So must a vital task after a rollback. Example: it worked under A, failed under B, and now
+        # starts under A again. It must not count as done before it works again.
+        if goal_config_id and is_vital and not is_retry and is_same_definition(goal_config_id):
+            goal_config_id = None
 
+        # A relaunch stays in the run of the previous task, and "" stands for no run. RESTART_RUN is
+        # no real run: it only marks a task that an operator wanted launched again.
         run = requirement.run
-        if run is None:  # a relaunch continues the plan's run that the task was part of
+        if run is None:
             run = (
                 previous.plan_run
                 if previous is not None and previous.plan_run != RESTART_RUN
@@ -255,10 +273,10 @@ class Launcher:
             state=TaskState.STAGING,
             since=now,
             launched_at=now,
-            goal_reached_under=reached,
+            goal_reached_under=goal_config_id,
             plan_run=run,
-            failure_count=failures,
-            backoff_ends_at=not_before,
+            failure_count=failure_count,
+            backoff_ends_at=backoff_ends_at,
             # A restarted server counts as down until it has been ready for min-ready-secs.
             min_ready_since=now if is_vital and _has_served_before(pod, previous) else None,
             paused=name in self._ledger.paused.get(requirement.name, ()),
@@ -266,6 +284,7 @@ class Launcher:
             if spec.transport_encryption
             else None,
             last_failure=previous.last_failure if previous else None,
+            # An earlier container that could not be destroyed may still mount external volumes.
             mount_state=MountState.FAILED if previous and _may_still_be_mounted(previous) else None,
         )
 
@@ -293,6 +312,7 @@ def _for_launch_on(ledger: Ledger, pod: Pod, agent_id: str) -> Pod:
 
     An agent that has registered with a new id does not know the containers that it had yet to
     destroy. So it never unmounts their external volumes, and a pending unmount counts as failed.
+    That does not matter for a *fenced* volume, whose driver cuts off the old writer.
     """
     if pod.reservation is None or pod.reservation.agent_id == agent_id:
         return pod
@@ -306,14 +326,16 @@ def _for_launch_on(ledger: Ledger, pod: Pod, agent_id: str) -> Pod:
 
 
 def _may_still_be_mounted(task: Task) -> bool:
-    """Return whether the task's container was not destroyed, and its end is not confirmed."""
+    """Return whether the container was not destroyed, and no operator has confirmed its end."""
     return task.mount_state is MountState.FAILED and not task.confirmed_stopped
 
 
 def _has_served_before(pod: Pod, previous: Task | None) -> bool:
     """Return whether this launch restarts a task, and is not part of the first installation."""
+    # The instance was deployed before, or has come from another agent with its Ceph volumes.
     if pod.was_installed or (pod.data_outlives_agent and pod.address_before_move):
         return True
+    # The previous task had reached its goal, was restarted by an operator, or was itself a restart.
     return previous is not None and (
         previous.goal_reached_under is not None
         or previous.plan_run == RESTART_RUN

@@ -51,8 +51,9 @@ def with_mounts(launch: TaskLaunch, pod: PodSpec, task: str) -> TaskLaunch:
 def without_absolute_mounts(launch: TaskLaunch) -> TaskLaunch:
     """Return the launch of a backup task with nothing mounted at the absolute paths.
 
-    The backup program gets the list of mounts in a variable, and makes them itself for each command
-    that it runs. So a test restore can have a scratch copy at those paths, and never the live data.
+    A test restore must find a scratch copy at /var/lib/postgresql, for example, and never the live
+    data. So the container gets such volumes in a parking directory instead. The backup program gets
+    the list of mounts in a variable, and mounts the right data for each command that it runs.
     """
     container = launch.container or {}
     mounts = list(launch.mounts or ())

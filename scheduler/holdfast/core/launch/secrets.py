@@ -6,7 +6,11 @@ A pod's secrets reach its tasks in one of two ways:
 - Otherwise the launch names the secrets in `TaskInfo.data`, and the scheduler's engine fills in the
   values when it sends the launch.
 
-The engine also creates and signs the certificates that a launch describes.
+The engine also creates and signs the certificates that a launch describes. `needs` lists in advance
+all that the engine must have ready for the services.
+
+A *tool folder* is a directory in a backup repository that the service's own backup tool uses. Its
+credentials reach the tasks like a secret.
 """
 
 from collections.abc import Collection, Mapping
@@ -73,6 +77,7 @@ def needs(services: Collection[ServiceSpec]) -> SecretNeeds:
                 watched.update(spec.secret for spec in pod.secrets_of(task))
             if any(task.transport_encryption for task in pod.tasks):
                 has_certificates = True
+            # `encryptions` has the encryption setting of each volume, or None for a plain volume.
             key_secrets.update(spec.secret for spec in pod.encryptions.values() if spec is not None)
             folders.update((service.name, folder.repository) for folder in pod.tool_folders)
     return SecretNeeds(
@@ -157,6 +162,7 @@ def has_references(executor: Json) -> bool:
 
 def secrets(spec: PodSpec, task: TaskSpec, executor: Json) -> tuple[Secret, ...]:
     """Return the task's own secrets, and those of its pod unless the agent resolves them."""
+    # `for_executor` converts a group of secrets to the entries of `TaskInfo.data`.
     of_pod = () if has_references(executor) else PodSecrets.of_pod(spec).for_executor()
     return (*of_pod, *PodSecrets.of_task(spec, task).for_executor())
 

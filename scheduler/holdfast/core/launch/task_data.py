@@ -3,6 +3,10 @@
 Mesos passes this data on without reading it. It has the task's shell command, environment, config
 files, container, and the names of its secrets. Its format, `TaskLaunch`, is a contract with the
 executors of all releases.
+
+`launch` describes the whole launch of the instance: `launch.spec` is its pod in svc.yml, and
+`launch.pod` is its stored record. A *backup task* is a task that Holdfast adds to a pod for each
+section of `backups`, and that makes or restores backups. A *replicated volume* is an image in Ceph.
 """
 
 import json
@@ -52,9 +56,10 @@ def task_data(
     """
     pod_spec, executor = launch.spec, launch.pod.executor or {}
     container = _container(launch, spec)
-    # A container has its rlimits in its ContainerInfo.
+    # A task with an image has its rlimits in its ContainerInfo. Otherwise the executor sets them.
     rlimits = () if container else pod_spec.rlimits
     secrets: tuple[Secret, ...] = ()
+    # Tool folders are directories in backup repositories, whose credentials are sent as secrets.
     if pod_spec.secrets or spec.secrets or pod_spec.tool_folders:
         secrets = confidential.secrets(pod_spec, spec, executor)
         secrets += confidential.tool_folders(pod_spec, launch.service.name)
@@ -64,6 +69,7 @@ def task_data(
 
     data = TaskLaunch(
         command=spec.cmd,
+        # How the executor starts the task in its image: the entrypoint and the user.
         entry=entry_of(pod_spec, spec, launch.agent),
         hostname=pod_spec.hostname(launch.pod.index),
         environment={
@@ -78,15 +84,19 @@ def task_data(
         hook=_pending_hook(launch) if spec.name not in launch.paused else None,
         port_checks=tuple(port_checks(pod_spec, spec, ports)),
         rlimits=tuple(RLimit(limit.name, limit.soft, limit.hard) for limit in rlimits),
+        # The name of the task's own log files, or "" for those of the sandbox.
         output="" if is_only_task else spec.name,
         secrets=secrets,
         certificates=_certificates(launch, spec, task, settings.domains),
         container=container,
         kill_signal=str(spec.kill_signal or "SIGTERM"),
+        # Instructions for pulling the image, if the executor does that and not the agent.
         pull=pull_of(pod_spec, spec, launch.agent.image_store if launch.agent else ""),
+        # An executor of release 0.2.0 may still run, and needs the format that it knows.
         for_0_2_0=release_of(launch.pod.executor) == RELEASE_0_2_0,
         volumes=launch_volumes(pod_spec),
         encryption=volume_keys(launch.reservation, pod_spec, launch.replicas, executor),
+        # The id and the counter that each volume must have. They reveal a wrong or older copy.
         stamps=launch.stamps and launch.stamps._replace(kind=_kind_for_stamps(launch, spec)),
     )
     data = with_mounts(data, pod_spec, spec.name)
@@ -119,8 +129,9 @@ def _config_files(
     """Return the config files that the executor writes for the task."""
     is_restore = spec.backup is not None and launch.pod.restore_source is not None
     plan_name = task.plan_run.rpartition("/")[0]  # a run's id is PLAN/NUMBER
+    # `stops_for` is true for a backup for which all other tasks are stopped.
     if is_restore or launch.spec.stops_for(plan_name):
-        # The other tasks are stopped, so nothing else has written their files.
+        # No other task runs, so this task must write the config files of all of them.
         configs = [config for other in launch.spec.tasks for config in other.configs]
     else:
         configs = list(spec.configs)
@@ -139,7 +150,8 @@ def _as_backup_task(
 ) -> TaskLaunch:
     """Return the instructions with Holdfast's backup program as their command."""
     assert spec.backup is not None
-    # The backup's commands get the variables of all other tasks. The first task's values win.
+    # The backup's commands get the variable that names the servers' user, and the variables of all
+    # other tasks. The first task's values win.
     server_environment = owner_variables(launch.spec)
     for other in launch.spec.tasks:
         if other.backup is None:
@@ -178,7 +190,8 @@ def _certificates(
 ) -> tuple[Certificate, ...]:
     """Describe the task's TLS certificates.
 
-    A restore in a pod without volumes is a client of the servers, and gets those of all its tasks.
+    A pod without volumes restores a backup by sending the data to the servers of other pods. Its
+    restore task gets the certificates of all tasks of its pod, in order to connect to them.
     """
     is_client = (
         spec.backup is not None and launch.pod.restore_source and not launch.spec.volume_paths
@@ -253,8 +266,10 @@ def restored_backup(launch: Launch, task: str) -> str:
 def _restore_variables(launch: Launch, task: str) -> dict[str, str]:
     """Return the variables by which the executor keeps servers off half restored volumes.
 
-    They name the backup that this task restores, or else the backup for which the volumes were
-    created. The second is needed only until a task has reached its goal on those volumes.
+    If a restore is interrupted, its volumes have only a part of the data. The restore task gets
+    ENV_RESTORES, with the backup that it restores. Any other task gets ENV_MADE_FOR if the volumes
+    were created for a restore, so that the executor does not take empty volumes for restored ones.
+    The check is no longer needed once a task has become available or has finished on those volumes.
     """
     if backup := restored_backup(launch, task):
         return {ENV_RESTORES: backup}
@@ -266,7 +281,10 @@ def _restore_variables(launch: Launch, task: str) -> dict[str, str]:
 
 
 def _vanished_variables(reservation: Reservation) -> dict[str, str]:
-    """Return the paths of volumes whose data has vanished. No task starts if they are empty."""
+    """Return the variable that lists the volumes whose directory was found missing or exchanged.
+
+    The executor starts no task while such a directory is empty, because its data would be missing.
+    """
     paths = [volume.path for volume in reservation.volumes if volume.vanished is not None]
     return {ENV_VANISHED: json.dumps(paths)} if paths else {}
 

@@ -49,7 +49,7 @@ def task_infos_with_data(
     launch: Launch, settings: LaunchSettings
 ) -> Iterator[tuple[Json, TaskLaunch]]:
     """Yield for each task its TaskInfo without the field `data`, and the content of that field."""
-    executor = unpack_executor(launch.pod.executor)
+    executor = unpack_executor(launch.pod.executor)  # the ExecutorInfo as a dictionary
     records = {task.name: task for task in launch.pod.tasks}
     for spec in launch.tasks:
         if spec.name in launch.paused:
@@ -107,7 +107,11 @@ def _limits(limits: LimitsSpec) -> Json:
 
 
 def _labels_from_definition(spec: TaskSpec) -> dict[str, str]:
-    """Return the labels of svc.yml, except the one by which the scheduler vouches for an image."""
+    """Return the task's labels in svc.yml, except PIN_LABEL.
+
+    That label has what the scheduler has read of the pod's image in its registry. A rebuild of the
+    records trusts it, so only the scheduler may set it.
+    """
     return {key: value for key, value in spec.labels.items() if key != PIN_LABEL}
 
 
@@ -118,6 +122,7 @@ def _scheduler_labels(launch: Launch, task: Task) -> dict[str, str]:
     also have those facts of the record that Mesos has nowhere else.
     """
     reservation = launch.reservation
+    # The tasks that have ended after reaching their goal, such as finished one-off tasks.
     finished_tasks = (
         other.name for other in launch.pod.tasks if other.goal_reached_under and other.dead
     )
@@ -128,7 +133,7 @@ def _scheduler_labels(launch: Launch, task: Task) -> dict[str, str]:
         "offer_region": reservation.region,
         "offer_zone": reservation.zone,
         "done": ",".join(finished_tasks),
-        "run": task.plan_run,
+        "run": task.plan_run,  # the execution of a plan that launches it, such as `backup-daily/3`
         RESTORE_LABEL: restored_backup(launch, task.name),
         REPLICATED_LABEL: "true" if launch.pod.replicated_volume_ids else "",
         PIN_LABEL: pin_label(launch.spec),
@@ -142,7 +147,7 @@ def _scheduler_labels(launch: Launch, task: Task) -> dict[str, str]:
         "service": launch.service.name,
         "pod": launch.pod.name,
         "target_configuration": task.config_id,
-        "pod_configuration": launch.identity,
+        "pod_configuration": launch.identity,  # a digest of the pod's definition
         "task_type": launch.spec.type,
         "index": str(launch.pod.index),
         "offer_hostname": reservation.hostname,

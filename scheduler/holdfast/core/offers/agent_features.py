@@ -1,11 +1,16 @@
 """Checks whether an agent is set up for the features that a pod uses, such as images or seccomp.
 
-An offer does not show the agent's isolators or its version of Mesos. So the scheduler asks the
-agent itself when the answer first matters. It refuses the agent's offers until the answer arrives.
-A pod that needs no special feature causes no question.
+An offer does not show the agent's isolators or its version of Mesos. So the scheduler sends the
+agent an HTTP request, the *question*, when the answer first matters. It refuses the agent's offers
+until the answer arrives. A pod that needs no special feature causes no question.
 
 An agent must satisfy two kinds of requirement. An `AgentNeed` is a setting of the agent, such as an
-isolator. A `VersionedKey` is a key of svc.yml that needs a recent version of Mesos.
+isolator. A `VersionedKey` is a key of svc.yml that needs a recent version of Mesos. An older master
+or agent may silently ignore such a key. The key's `feature` has the first version that supports it,
+and lists in `ignored_by` which of the two would ignore it.
+
+A *pool* is the combined offers of one agent. A `PodSpec` is a pod as svc.yml defines it, and a
+`Pod` is the stored record of one of its instances, such as `db-0`.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -174,8 +179,9 @@ def _iterate_needs(pod: PodSpec) -> Iterator[AgentNeed]:
         yield _CSI_VOLUMES
     if pod.replicated_volumes:
         yield REPLICATED_VOLUMES_NEED
-    if pod.seccomp != SeccompSpec():
+    if pod.seccomp != SeccompSpec():  # not the default
         yield _SECCOMP
+    # `ipc` is the pair of the IPC mode and the size of /dev/shm.
     if pod.ipc != (None, None) or any(task.has_own_ipc for task in pod.tasks):
         yield _IPC
     limits = [pod.resources(task).limits for task in pod.tasks]
@@ -258,9 +264,12 @@ class AgentInspections:
     ) -> Refusal | None:
         """Return why the pod cannot run on the agent that makes the offers `pool`, or None.
 
-        This also asks the agent if necessary, and refuses the agent until it has answered. `pod` is
-        the record of the instance, if it has one. An instance that has already run with a key that
-        an old Mesos ignores may continue to run so.
+        `pod` is the record of the instance, if it has one.
+
+        1. A pod that needs nothing special may run on any agent.
+        2. Without a current answer, the agent is asked, and is refused until it has answered.
+        3. With an answer, the agent is refused for an unmet need, or for a key that is too new for
+           its Mesos. The exception is an instance that has already run with that key being ignored.
         """
         if self._cached_spec is not spec:
             self._cached_needs = agent_needs(spec)
@@ -275,6 +284,7 @@ class AgentInspections:
         if inspection.features is None:
             return self._refusal_without_answer(inspection, pool, now)
 
+        # Compare the versions of the master and the agent with those that the keys need.
         master, agent = self._ledger.observed.master_version, inspection.features.version
         too_new = [key for key in self._cached_keys if key.feature.too_old(master, agent)]
         records = self._records_of(pod) if too_new else []
@@ -286,16 +296,17 @@ class AgentInspections:
         refusal = unsupported_refusal(
             self._cached_needs, inspection.features, required_keys, master
         )
+        # An operator may have set the agent up since it answered.
         if refusal and now - inspection.at > RETRY_SECONDS:
             self._ask(pool, now)
         return refusal
 
     def _is_outdated(self, inspection: _Inspection, pod: Pod | None, now: float) -> bool:
-        """Return whether the agent must confirm its version before it gets the cached pod.
+        """Return whether the agent must confirm its version before it gets `_cached_spec`.
 
         An agent can restart with an older Mesos and keep its id. It would then ignore some keys
-        without an error. So for such keys an answer counts only while it is recent, and only until
-        a task of the instance ends, which a reboot of the agent causes.
+        without an error. So for such keys an answer expires after RETRY_SECONDS. It also expires
+        when a task of the instance ends, because the cause may be a restart of the agent.
         """
         if inspection.features is None:
             return False
@@ -328,7 +339,9 @@ class AgentInspections:
     def may_make_exception_for(self, name: str) -> bool:
         """Return whether an agent might accept the instance `name` while it refuses new instances.
 
-        The caller then must not reuse the refusals that other instances of the pod got.
+        That is the exception in `check_agent` for an instance that has run with an ignored key. It
+        can apply on an agent where the instance has left volumes, and on any agent if the master is
+        too old. The caller then must not reuse the refusals that other instances of the pod got.
         """
         if not self._versioned_features:
             return False
@@ -356,7 +369,7 @@ class AgentInspections:
             inspection = self._by_agent.get(pool.agent_id)
             if inspection is not None and now - inspection.at <= RETRY_SECONDS:
                 continue
-            version = self.versions.get(pool.agent_id, ())
+            version = self.versions.get(pool.agent_id, ())  # () if it is unknown
             if not version or any(feature.is_newer_than(version) for feature in features):
                 self._ask(pool, now)
 

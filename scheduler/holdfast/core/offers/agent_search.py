@@ -51,7 +51,7 @@ class AgentSearch:
         self._near_replicas = NearReplicaSearch(ledger, inspections)
         """The search for instances with replicated volumes."""
         self.spreading = Spreading(ledger)
-        """Lets an instance with a SPREAD constraint wait for an offer from an emptier zone."""
+        """Lets an instance with a SPREAD constraint wait for a zone with fewer peers to offer."""
 
     def find(
         self,
@@ -66,7 +66,7 @@ class AgentSearch:
         """Return a placement for the wanted instance, or None after adding refusals to `result`.
 
         The instance stays in `region`, unless a constraint names regions. The agents in
-        `excluded_ids` are not tried.
+        `excluded_ids` are not tried. `owner` has the roles and labels for the new reservation.
         """
         spec, name = wanted.spec, wanted.name
         role = role_for(owner.service, spec.pre_reserved_role)
@@ -75,11 +75,11 @@ class AgentSearch:
         home = pod.address_before_restore if pod is not None else None
         previous_ports = home.ports if home is not None else ()
 
+        # An agent must be out of maintenance, support the pod's features, not have failed to
+        # encrypt a volume lately, and have room.
         def try_agent(pool: AgentPool) -> Placement | Refusal:
             return (
-                maintenance_refusal(
-                    self._ledger, pool.hostname, pool.unavailability, now
-                )  # maintenance
+                maintenance_refusal(self._ledger, pool.hostname, pool.unavailability, now)
                 or self._inspections.check_agent(spec, pool, now, pod)
                 or encryption_refusal(self._ledger, spec, pool, now)
                 or place_new_instance(
@@ -91,6 +91,8 @@ class AgentSearch:
             return self.spreading.refusal(spec, pool, peers, now) or try_agent(pool)
 
         has_replicated_volumes = spec.data_outlives_agent
+        # A restored instance first tries its previous agent. `preferred` is False if it should not
+        # return there, as after a replacement.
         may_return = not excluded_ids and not has_replicated_volumes
         if may_return and pod is not None and home is not None and home.preferred:
             restored = self._place_restored(pod, home, spec, role, peers, try_agent, agents, now)
@@ -100,6 +102,8 @@ class AgentSearch:
             if restored is not None:
                 return restored
 
+        # The other two ways. Each gives a placement, or the refusals by hostname, or None if the
+        # instance waits for agents with fewer instances to offer again.
         if has_replicated_volumes:
             outcome = self._near_replicas.place(
                 spec, role, peers, try_agent, excluded_ids, agents=agents, now=now
@@ -107,6 +111,7 @@ class AgentSearch:
         else:
             check = try_with_spreading if spread_rules(spec.placement) else try_agent
             is_shared = not excluded_ids and self._can_share_refusals(owner, spec, name)
+            # With None, all instances of the spec share one queue of agents and its refusals.
             outcome = agents.place(spec, role, peers, check, None if is_shared else excluded_ids)
             if isinstance(outcome, Placement):
                 self.spreading.on_placed(spec)
@@ -121,13 +126,15 @@ class AgentSearch:
 
         An agent that has refused one of them is then not tried again, which saves much work.
         """
-        # A task that still runs on a previous reservation is a peer only of the other instances.
+        # A task of this instance still runs on a reservation that it has left. Placement
+        # constraints count that task against the other instances, but not against this one.
         if spec.placement and self._ledger.index.live_retired_of(name):
             return False
-        # The site policy requires a least number of hosts or zones. Once the peers cover these, it
-        # allows agents that it has refused before.
+        # The operator's site policy requires instances on a least number of hosts or zones. Once
+        # the peers cover that many, the policy allows agents that it has refused before.
         if any(required_spreads(owner.guardrails, spec)):
             return False
+        # An agent with an old Mesos may accept an instance that has run before, and no others.
         return not self._inspections.may_make_exception_for(name)
 
     def _place_restored(

@@ -52,6 +52,7 @@ class NeededAgents:
                 self.awaited_ids.add(pod.reservation.agent_id)
                 continue
             self.is_searching = True
+            # An instance that is restored from a backup may prefer the host that it had before.
             if (
                 pod is not None
                 and pod.address_before_restore is not None

@@ -77,7 +77,8 @@ class StartAttempt:
     cannot_grow: bool = False
     """Whether the agent lacks the free space for the volumes that `wanted` asks for."""
     grows_later: bool = False
-    """Whether `wanted` leaves out a size from `holdfast volumes grow`, for lack of free space."""
+    """Whether the agent lacks the space for a size that an operator has set with `holdfast volumes
+    grow`. `wanted` then has the sizes in svc.yml, and the volume grows at a later restart."""
 
 
 OfferStage = Callable[[MatchingState, StartAttempt], StageOutcome | None]

@@ -30,13 +30,15 @@ class BareVolumes:
     ) -> Reservation:
         """Return the reservation whose parts the launch must wait for, and update the timer.
 
-        After BARE_SECONDS, the result is a copy in which only the volumes are known to exist.
+        Normally that is `reservation` itself. After BARE_SECONDS it is a copy in which only the
+        volumes are known to exist, so the launch reserves the other parts anew.
         """
         if not _is_bare(pod, reservation, offer):
             self._bare_since.pop(pod.name, None)
             return reservation
         since = self._bare_since.setdefault(pod.name, now)
-        observed_at = min(now, offer.made_after)  # an offer that has waited shows an earlier state
+        # The scheduler may have held the offer for a while. `made_after` is when it arrived.
+        observed_at = min(now, offer.made_after)
         if observed_at - since < BARE_SECONDS:
             return reservation
         return reservation.with_only_volumes_existing(

@@ -29,6 +29,7 @@ def avoid_agent_for_encryption(
     ledger: Ledger, agent_id: str, pod_type: str, why: str, now: float
 ) -> None:
     """Place no new encrypted instance of the pod type on the agent for AVOID_SECONDS."""
+    # The value is the time until which the agent is avoided, and the reason.
     ledger.observed.cannot_encrypt[agent_id, pod_type] = now + AVOID_SECONDS, why
 
 
@@ -56,15 +57,17 @@ def leave_agent(ledger: Ledger, new_id: Callable[[], str], pod: Pod, now: float)
     have come with files on it. After an earlier launch on this reservation all volumes are kept,
     unless the executor has found each of them empty.
     """
-    if may_write(ledger, pod):
+    if may_write(ledger, pod):  # to an external volume
         return None
     reservation = pod.reservation
     assert reservation is not None
     why = _latest_failure_text(pod)
     avoid_agent_for_encryption(ledger, reservation.agent_id, pod.type, why, now)
+    # The executor reports a volume as unencryptable only if it has found the volume empty.
     found_empty = unencryptable_volumes(pod)
     if len(found_empty) == len(reservation.volumes):
-        # `used` says that an earlier launch may have written data, and would keep the volumes.
+        # `used` means that an earlier launch may have written data. Clear it, because the volumes
+        # would otherwise be kept.
         pod = replace(pod, reservation=replace(reservation, used=False))
     cause = f"agent {reservation.hostname} cannot encrypt it: {why}"
     retired = give_up_reservation(ledger, new_id, pod, cause, now)

@@ -4,11 +4,15 @@ If a machine is cloned with its disk, two agents offer the same reservations and
 happens if a machine returns with a new agent id and a new name or address. A reservation on another
 host than the recorded one is a *duplicate*. The recorded host always wins.
 
-Every offer passes `remove_from_offers` before any other part of the scheduler sees it.
-So nothing is started, resized, copied, relabelled or destroyed on a clone by accident, and the
-clone's offers prove nothing about the original. A duplicate is destroyed only if an operator names
-it, which stores a *destroy intent*. The duplicates themselves are only in memory, and a new
-scheduler finds them again in the offers.
+Every offer passes `remove_from_offers` before any other part of the scheduler sees it. So nothing
+is started, changed or destroyed on a clone by accident. Nor is a clone's offer taken as proof that
+the original volume is unused. A duplicate is destroyed only if an operator names it, which stores a
+*destroy intent*. The duplicates themselves are only in memory, and a new scheduler finds them again
+in the offers.
+
+A duplicate is forgotten once its agent's offers have lacked it for a while: a short time if it is
+being destroyed, and otherwise a long time. Its *parts* are the `Resource` messages of its cpus,
+memory, ports and volumes.
 
 Terms: the *ledger* holds the service's records. A *retired* reservation is one that its pod
 instance has left. A *quarantined* volume is reserved for the service, but is in no record.
@@ -104,7 +108,8 @@ class DuplicateTracker:
     def record_wrong_data(self, reservation: Reservation) -> None:
         """Record that an instance leaves this reservation because its volumes have the wrong data.
 
-        The reservation will appear as a duplicate. Operators must not be advised to return to it.
+        An operator has chosen the copy on another host, which becomes the recorded one. So this
+        reservation will appear as a duplicate, and operators must not be advised to return to it.
         """
         self._with_wrong_data.add(_duplicate_id(reservation.resource_id, reservation.agent_id))
 
@@ -131,15 +136,15 @@ class DuplicateTracker:
         ledger, index = self._ledger, self._ledger.index
         resource_id = resource.labels.get(RESOURCE_ID, "")
         volume_id = resource.persistence_id or ""
-        # A volume that is being taken over from Marathon lacks our labels, so its id counts too.
+        # While Holdfast takes an instance over from Marathon, its volume still lacks Holdfast's
+        # labels. So the persistence id is looked up as well.
         name = index.instance_by_resource.get(resource_id) or index.instance_by_volume.get(
             volume_id
         )
         if name:  # the current reservation of an instance
             reservation = ledger.pods[name].reservation
-        elif name := index.move_by_target_resource.get(
-            resource_id
-        ):  # the target of an instance's move
+        elif name := index.move_by_target_resource.get(resource_id):
+            # The reservation on another agent to which the instance's data is being copied.
             reservation = ledger.moves[name].target
         elif resource_id in index.retired_by_resource:  # a retired reservation
             retired = ledger.retired[index.retired_by_resource[resource_id]]
@@ -237,7 +242,8 @@ class DuplicateTracker:
         if sightings.missing_since is None:
             sightings.missing_since = now
             return
-        observed_at = min(now, pool.made_after)  # an offer that has waited shows an earlier state
+        # The scheduler may have held the offers for a while. `made_after` is when they arrived.
+        observed_at = min(now, pool.made_after)
         if observed_at - sightings.missing_since >= self._required_absence(duplicate_id):
             self._forget(duplicate_id)
             if duplicate_id in self._ledger.destroy_intents:
@@ -282,6 +288,7 @@ class DuplicateTracker:
             if sightings.missing_since is None:
                 continue
             due = sightings.missing_since + self._required_absence(duplicate_id)
+            # Offers are requested only for a few seconds. Each new text causes one REVIVE.
             if due <= now < due + RECHECK_SECONDS:
                 yield f"whether {duplicate_id} is gone since {sightings.missing_since}"
 
@@ -306,7 +313,9 @@ class DuplicateTracker:
     def _drop_expired_intents(self, now: float) -> None:
         """Drop the destroy intents for duplicates that no agent has offered for a while.
 
-        If the scheduler restarts or the agent fails after the DESTROY, no event completes them.
+        An intent is normally dropped when its duplicate disappears from the offers. If the
+        scheduler restarts or the agent fails after the DESTROY, the duplicate is forgotten first,
+        and its intent would stay for ever.
         """
         self._unmatched_intents = {
             id_: self._unmatched_intents.get(id_, now)
@@ -364,7 +373,8 @@ class DuplicateTracker:
     def as_quarantined(self) -> dict[str, Quarantined]:
         """Return the parts of all duplicates as entries of the quarantine, by the entries' ids.
 
-        An uninstall lists them in this form, because it has dropped the records.
+        An uninstall of the service drops all records. It then uses this form to show operators what
+        remains on the agents.
         """
         entries: dict[str, Quarantined] = {}
         for sightings in self._sightings.values():

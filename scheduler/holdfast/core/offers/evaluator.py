@@ -5,9 +5,14 @@ instance that waits to start. The core calls `OfferEvaluator.use_offers` once in
 pass over its events) in which it holds offers. That method has the order in which offers are used,
 and `stages.py` lists the checks for each instance.
 
-Status updates and commands wait while a step runs, so a step does only a limited amount of work.
-If instances remain, the unused offers are kept for the next step. All steps that use one set of
-offers form a *round*.
+Status updates and commands wait while a step runs, so a step does only a limited amount of work. If
+instances remain, the unused offers are kept for the next step. All steps that use one set of offers
+form a *round*.
+
+A new instance goes to the agent with the fewest instances. But the best agents are accepted first,
+so the kept offers are those of fuller agents. Later steps of a round therefore have an *instance
+limit*: if all remaining agents have more instances than that, the instance waits until the accepted
+agents offer again.
 
 A *pool* is the combined offers of one agent to one role. The *ledger* holds the service's records.
 """
@@ -58,8 +63,8 @@ TRIES_PER_UNIT = 10
 one agent for an instance."""
 
 MAX_LAUNCHES = 200
-"""The most launches in a step with few agents. Such a step may do more work, because an agent that
-it has used makes its next offer only a second later."""
+"""The most launches in a step with few agents. Such a step is not limited by MAX_WORK. It would
+soon have used each agent, and would then wait a second for their next offers."""
 
 MAX_TRIES = 3_000
 """The most tries in any step."""
@@ -127,7 +132,8 @@ class OfferEvaluator:
         """Use the offers for the wanted pod instances, in order, up to the limits of one step.
 
         `home_region` is the master's region. The agents in `awaited_agent_ids` get a short filter,
-        because their offers are needed again soon. `context` describes the other held offers.
+        because their offers are needed again soon. `context` describes the offers that the core
+        holds back for later steps.
         """
         result = OfferEvaluation()
         operations: OperationsByAgent = defaultdict(list)
@@ -137,15 +143,17 @@ class OfferEvaluator:
             offers, len(wanted), context, now
         )
         if wanted:
-            # A volume that the records lack blocks its instance, whichever held offer has it.
+            # An offered volume that the records lack may have an instance's newest data. That
+            # instance must not start, even if the volume is in an offer that is held back.
             other_pools = group_into_pools(context.with_unrecorded_volume)
             all_pools = chain(round_.pools.values(), other_pools.values())
             result.unrecorded = self.unexpected.find_unrecorded_volumes(all_pools)
         self._agent_search.spreading.on_offers(round_.pools.values())
         agents = OfferedAgents(round_.pools, self._ledger.index, round_.instance_limit)
+        # A task that is recorded as running must have ended if its volumes are offered.
         tasks_to_reconcile = contradicted_tasks(self._ledger, round_.pools.values())
 
-        # 2. Take each instance through the stages.
+        # 2. Try to start each instance, with the checks of `stages.py`.
         matching = self.matching_state(agents, home_region, result, now)
         is_unfinished = self._start_instances(matching, wanted, round_, operations)
 
@@ -168,10 +176,11 @@ class OfferEvaluator:
             if cleanup := self.duplicates.cleanup_operations(pool, result.log_lines, now):
                 operations[key] += cleanup
 
-        # 6. Check the remaining resources for running instances that must grow.
+        # 6. An update may give a running instance more resources. It is stopped for that only
+        # if its agent has them free, so check the remaining resources.
         growing_ids = self._check_headroom(answered, result, now)
 
-        # 7. Accept or decline.
+        # 7. Accept or decline. The needed agents get a short filter, so that they offer again soon.
         needed = NeededAgents(
             is_unfinished, awaited_ids=set(awaited_agent_ids), growing_ids=growing_ids
         )
@@ -204,8 +213,8 @@ class OfferEvaluator:
         """Return the roles, the labels and the site policy for new reservations."""
         ledger = self._ledger
         assert ledger.framework.current is not None
-        # The new disks of a restored instance get more labels. The cache computes them only once,
-        # however many agents the instance tries.
+        # The new disks of an instance that is restored from a backup get a label that names the
+        # backup. The cache computes it only once, however many agents the instance tries.
         disk_labels = cache(partial(restore_labels, ledger))
         return ReservationOwner(
             ledger.service,
@@ -245,7 +254,8 @@ class OfferEvaluator:
     ) -> bool:
         """Start the wanted instances, up to the limits of one step.
 
-        Return whether work remains: an instance was not tried yet, or waits for emptier agents.
+        Return whether work remains: an instance was not tried yet, or the instance limit makes it
+        wait. With many agents (`is_large`) the step is kept short, and ends after MAX_WORK.
         """
         agents, result = matching.agents, matching.result
         # Each event or instance that the step has already handled is half a unit of work. A quarter
@@ -268,7 +278,9 @@ class OfferEvaluator:
                 operations[accepted.pool_key] += accepted.operations
                 result.work += _work_of(accepted.operations)
                 continue
-            # If the cause applies to all instances of the pod, the round can skip the others.
+            # The instance did not start. If the cause holds for all new instances of its pod,
+            # report it, so that the planner can skip them. That is so if they share these refusals,
+            # or if the instance limit was hit. A full round skips no instance.
             planner = self._round_planner
             refusals = result.refusals.get(name)
             if refusals is not None and agents.are_shared_refusals(refusals):
@@ -294,7 +306,8 @@ class OfferEvaluator:
         matching.result.log_lines += log_lines
         matching.result.started.append(wanted.name)
         if attempt.grows_later:
-            # A volume is smaller than an operator has asked for, so record a restart that grows it.
+            # The agent had no space for a size that an operator has set, so the instance starts
+            # with a smaller volume. Store a pending restart, in which the volume grows.
             update_resize_restart(self._ledger, self._ledger.pods[wanted.name])
         return AgentOperations(placement.pool_key, operations)
 
@@ -307,8 +320,8 @@ class OfferEvaluator:
     ) -> dict[PoolKey, AgentPool]:
         """Keep the offers that the next step can use, and return the offers to answer.
 
-        If the remaining agents are too full, all offers are answered. The emptier agents and these
-        then offer again together.
+        If the instance limit was hit, no offer is kept. All agents then offer again at the same
+        time, and the next round can choose among all of them.
         """
         kept = {}
         if is_unfinished and not agents.hit_instance_limit:

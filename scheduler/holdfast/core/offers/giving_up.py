@@ -30,6 +30,7 @@ def leave_agent_that_cannot_encrypt(
     if reserved is None or not must_leave_agent(reserved.pod):
         return None
     log_line = leave_agent(matching.ledger, matching.new_id, reserved.pod, matching.now)
+    # None means that the failed container may still mount an external volume.
     if log_line is None:
         why = "encryption: it cannot encrypt, and has yet to unmount the external volumes"
         matching.result.refuse(reserved.pod.name, reserved.reservation.hostname, why)
@@ -43,8 +44,8 @@ def leave_agent_that_cannot_encrypt(
 def leave_forbidden_agent(matching: MatchingState, attempt: StartAttempt) -> WaitOutcome | None:
     """Give up the reservation if the operator's site policy forbids data on its agent.
 
-    A later offer gives the instance a new reservation. The instance keeps the reservation while the
-    policy's rules for the service are unknown.
+    A later offer gives the instance a new reservation. The instance keeps the reservation if a task
+    may have written data there, or while the policy's rules for the service are unknown.
     """
     ledger, reserved = matching.ledger, attempt.reserved
     if reserved is None or reserved.offer is None:
@@ -52,6 +53,7 @@ def leave_forbidden_agent(matching: MatchingState, attempt: StartAttempt) -> Wai
     pod, hostname = reserved.pod, reserved.offer.hostname
     if pod.may_hold_data or ledger.guardrails.unknown is not None:
         return None
+    # A breach names the rule of the policy that the start would break.
     breach = start_breach(ledger, pod, attempt.wanted, reserved.offer.region)
     if breach is None:
         return None

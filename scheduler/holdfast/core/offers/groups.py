@@ -60,6 +60,8 @@ class Grouping:
             instance_count = ledger.index.instance_count_by_agent.get(offer.agent_id, 0)
             criteria = not has_reservation, distance, has_gpus, instance_count
 
+            # Number the offers that are alike. Sorting by that number takes the first offer of each
+            # zone, then the second of each, and so on.
             combination = (
                 criteria,
                 offer.zone,
@@ -99,7 +101,7 @@ class Grouping:
 
     def _previous_hosts(self, wanted: Iterable[Requirement]) -> set[str]:
         """Return the hosts on which the wanted instances ran before their restore."""
-        if not self._ledger.index.restore_sources:
+        if not self._ledger.index.restore_sources:  # no instance is being restored
             return set()
         pods = (self._ledger.pods.get(requirement.name) for requirement in wanted)
         return {

@@ -2,11 +2,12 @@
 
 A pod instance with volumes can only restart on its own agent. If an update gives it more cpus,
 memory, ports or disk, and the agent has none free, a stop would cause an outage in vain. The same
-holds if the update needs a feature that the agent lacks. Both cases are called *growing* here.
+holds if the update needs a feature that the agent lacks, such as an isolator or a recent version of
+Mesos. Both cases are called *growing* here.
 
 1. Before the stop, the plan calls `reason_to_keep_running`. The instance begins to wait.
 2. The evaluator of offers calls `check_offers`, which compares the agent's offers with the need.
-3. The plan learns from `take_changed` that there is a result, and asks again.
+3. The plan learns from `take_changed` that there is a result, and asks again as in 1.
 
 An offer is no promise: another framework may take the resources before the instance has stopped.
 The instance then *falls back*, which means that it restarts with its previous resources.
@@ -90,6 +91,8 @@ class Headroom:
             new_features -= {*agent_needs(running_spec), *versioned_keys(running_spec)}
         if new_features:
             return True
+        # `take_room_to_grow` subtracts what `spec` needs beyond the reservation, and returns a
+        # refusal if that is not free. With nothing free, any additional need is refused.
         nothing_free = FreeResources()
         return take_room_to_grow(self._executor, spec, pod.reservation, nothing_free) is not None
 
@@ -103,6 +106,7 @@ class Headroom:
             return None
         host = pod.reservation.hostname
 
+        # After a fallback, the instance is left running for a while.
         fallback = self._fallbacks.get(pod.name)
         if fallback is not None and fallback.resource_id == pod.reservation.resource_id:
             next_try = fallback.at + RETRY_SECONDS
@@ -113,6 +117,7 @@ class Headroom:
                     next_try,
                 )
 
+        # A recent check that has found room for this `spec` permits the stop.
         check = self._checks.get(pod.name)
         refusal = None
         if check is not None and check.spec == spec:
@@ -131,7 +136,8 @@ class Headroom:
         else:
             problem = f"agent {host} lacks room ({refusal})"
             text = f"it cannot grow yet and keeps running unchanged: {problem}"
-            # An instance that may return to dcos-commons or Marathon must keep its volumes.
+            # An instance that Holdfast is taking over from dcos-commons or Marathon may still be
+            # handed back to that scheduler. It must keep its volumes, so it cannot be moved.
             if not may_be_given_back(pod):
                 text += f". To move it to an agent with room, type `holdfast pod move {pod.name}`"
         return WaitReason(f"{text}{self._how_to_cancel_growth(pod)}", needs_room=True)
@@ -148,7 +154,8 @@ class Headroom:
     def why_unsupported(self, pod_type: str) -> str | None:
         """Return a warning if an update of the pod type waits because an agent lacks a feature.
 
-        An instance that gets new volumes would start with that update, and might find no agent.
+        The warning is for an operator who wants to give an instance new volumes. That instance
+        would start with the waiting update, and might find no agent that has the feature.
         """
         for name, spec in self.waiting.items():
             refusal = self._missing_feature(name)
@@ -205,7 +212,8 @@ class Headroom:
     def record_fallback(self, name: str, reservation: Reservation, now: float) -> None:
         """Record that the instance was stopped to grow, but restarts with its previous resources.
 
-        The next try is delayed only if room was the cause, and not a missing feature.
+        If room was the cause, the next try is delayed by RETRY_SECONDS. A missing feature needs no
+        delay, because its check stays on record and keeps the instance running.
         """
         if self._missing_feature(name) is None:
             self._fallbacks[name] = _Fallback(now, reservation.resource_id)

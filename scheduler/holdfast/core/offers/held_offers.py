@@ -7,6 +7,9 @@ group are answered, the next group becomes current.
 
 In a small cluster, offers go directly into the current group. Otherwise they are first ranked over
 several steps, so that the most suitable hosts are in the first group (see `groups.py`).
+
+All offers are searched at once for *unrecorded* resources, which are reserved for the service but
+are in none of its records. They suggest that the records were restored from an old copy.
 """
 
 from collections import deque
@@ -158,8 +161,10 @@ class HeldOffers:
     def _find_unrecorded(self, offers: Iterable[Offer]) -> None:
         """Find reserved resources that the records lack, which suggests that these are outdated.
 
-        Any such resource counts, unless the service gave it up on purpose. Its volume may not be
-        offered yet, because an executor holds its volumes for a while after its tasks have ended.
+        An offer with such a volume is remembered, so that the volume's instance does not start
+        without it. In addition the service is notified of any such resource, unless it has dropped
+        the resource on purpose (`given_up`). Even cpus count: an executor holds its volumes for a
+        while after its tasks have ended, so the volume may be offered only later.
         """
         ledger = self._ledger
         for offer in offers:

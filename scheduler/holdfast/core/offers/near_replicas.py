@@ -3,7 +3,8 @@
 A replicated volume is an image in Ceph that any agent can attach. The best agent is on a host with
 a complete copy, and the second best in a zone with a complete copy. The search tries the nearest
 agents first, and adds farther agents only if the instance fits on none of them. An agent that has
-recently failed to attach a volume comes last, whatever its distance.
+just failed to attach a volume is refused. For some time after that it is allowed again but comes
+last, whatever its distance.
 
 The scheduler must ask an agent once whether it supports such volumes, and declines the agent's
 offers meanwhile. So that a farther agent does not win by answering first, the instance waits a few
@@ -67,8 +68,9 @@ class NearReplicaSearch:
     ) -> Placement | Mapping[str, str] | None:
         """Return a placement on the nearest agent that fits, or the refusals by hostname.
 
-        None means that the instance waits for emptier agents. `try_agent` places the instance on
-        one pool, and `peers` are the locations of the other instances of the pod type.
+        None means that the instance waits for the next offers of agents with fewer instances.
+        `try_agent` places the instance on one pool, and `peers` are the locations of the other
+        instances of the pod type.
         """
         ledger = self._ledger
 
@@ -80,9 +82,7 @@ class NearReplicaSearch:
 
         def try_if_allowed(pool: AgentPool) -> Placement | Refusal:
             return (
-                avoided_agent_refusal(
-                    ledger, pool.agent_id, now
-                )  # it failed to attach a volume just now
+                avoided_agent_refusal(ledger, pool.agent_id, now)  # it has just failed to attach
                 or near_replica_refusal(ledger.replicas, spec, pool)  # svc.yml requires a near copy
                 or try_agent(pool)
             )
@@ -94,6 +94,7 @@ class NearReplicaSearch:
             rank_of(pool) for pool in awaited_pools if pool.agent_id not in excluded_ids
         ]
 
+        # Allow only the best rank at first, and one more rank in each further pass.
         result: Placement | Mapping[str, str] | None = {}
         for worst_rank in sorted(set(rank_by_agent.values())):
             if any(rank < worst_rank for rank in awaited_ranks):

@@ -8,6 +8,11 @@ The result is the same as if each instance tried all agents in that order. That 
 for thousands of instances, so all instances of one pod spec share a priority queue of agents. An
 agent that refuses one instance leaves the queue, because its free resources can only decrease.
 
+A large set of offers is used over several passes. The best agents are accepted in the first pass,
+so later passes have only fuller agents. These passes get an *instance limit*. If the first pass
+chose agents with up to 2 instances, an agent with 3 gets no new instance later. The instance waits
+until the better agents offer again.
+
 A *pool* is the combined offers of one agent to one role. Its *number* is its position among the
 pools. The *peers* are the locations of the other instances of the pod type.
 """
@@ -61,11 +66,10 @@ class OfferedAgents:
         self.try_count = 0
         """How often an instance was tried on an agent. The caller limits its work by this count."""
         self._instance_limit = instance_limit
-        """Set if these are the leftovers of offers whose best agents were already accepted. Those
-        agents will offer again soon. Until then, an agent with more instances than this limit gets
-        no new one, nor does an agent with gpus that the pod does not need."""
+        """The instance limit, or None in the first pass. While there is a limit, an agent with gpus
+        that the pod does not need gets no instance either."""
         self.next_instance_limit = instance_limit or 0
-        """The limit for the leftovers of these offers: the most instances on a chosen agent."""
+        """The limit for the next pass over these offers: the most instances on a chosen agent."""
         self.hit_instance_limit = False
         """Whether an instance waits because the limit rules out the best remaining agent."""
         self.resized: set[str] = set()
@@ -135,6 +139,7 @@ class OfferedAgents:
             queue = self._new_queue(spec, role, excluded_ids or ())
             if is_shared:
                 self._shared_queues[id(spec)] = queue
+        # All agents have refused an instance of this spec, and nothing has changed since.
         if queue.all_refusals is not None and queue.all_refusals_version == self._version:
             return queue.all_refusals
 
@@ -274,7 +279,8 @@ class _AgentQueue:
     ) -> Placement | None:
         """Return a placement on the best agent that fits, or None.
 
-        With SPREAD constraints, the least crowded groups are searched first, then more of them.
+        A group's *crowding* has, for each SPREAD constraint, the number of peers that share the
+        group's value, such as its zone. The least crowded groups are searched first, then more.
         """
         if not self._spread_rules:
             return self._search(peers, try_agent, instance_limit, max_crowding=())
@@ -296,6 +302,7 @@ class _AgentQueue:
 
         Groups that are more crowded than `max_crowding` are skipped. An empty tuple skips none.
         """
+        # `heads` has the best agent of each group, so its top belongs to the best group.
         heads = self._group_heads
         skipped_heads = []
         placement = None

@@ -47,9 +47,8 @@ def join_running_executor(
     offer = matching.agents.pools_by_key.get(PoolKey(reservation.agent_id, role))
     if offer is None:
         return WAIT
-    spec = with_cpus_left_by(
-        pod.executor, wanted.spec
-    )  # with the cpus that the executor leaves to tasks
+    # An executor that was started for a backup or a restore holds most of the tasks' cpus itself.
+    spec = with_cpus_left_by(pod.executor, wanted.spec)
     tasks = [spec.task(name) for name in wanted.tasks]
     joined = place_in_running_executor(matching.owner, spec, pod.name, reservation, tasks, offer)
     if isinstance(joined, Refusal):
@@ -79,10 +78,10 @@ def resume_on_reservation(
         return None  # it has no data and the wrong volumes, so the next stage gives it up
     pod, offer, now = reserved.pod, reserved.offer, matching.now
     expected = _expected_in_offer(pod, reserved.reservation, offer)
+    # If the agent has offered nothing but the volumes for a while, the rest is reserved anew.
     expected = matching.bare_volumes.still_reserved(pod, expected, offer, now)
-    refusal = matching.inspections.check_agent(
-        spec, offer, now, pod
-    )  # the agent may lack a feature
+    # The agent may lack a feature that the pod needs, such as an isolator.
+    refusal = matching.inspections.check_agent(spec, offer, now, pod)
     result = refusal or place_on_reservation(
         matching.owner, spec, pod.name, expected, offer, matching.new_id
     )
@@ -114,12 +113,15 @@ def place_on_new_agent(
 def _expected_in_offer(pod: Pod, reservation: Reservation, offer: AgentPool) -> Reservation:
     """Return the reservation, with those parts marked as certain that the offer must contain.
 
-    Under the same agent id, an unreachable task may still run. Its executor holds the volumes, so
-    only an offer of all volumes proves that the task has ended. Without volumes, only an offer of
-    the complete reservation proves it.
+    Mesos may drop a RESERVE or a CREATE, so the record says which parts are *certain* to exist. A
+    launch waits until all certain parts are offered, and reserves any other part anew.
 
-    Under a new id, an agent knows no previous task (slave.cpp, recovery). A part that it does not
-    offer was never reserved: Mesos may have dropped a RESERVE, a CREATE or the whole launch.
+    Normally the record is returned unchanged. But a task that is unreachable may still run. Only an
+    offer of all volumes, which its executor holds, proves that it has ended. So all volumes are
+    marked as certain, or all parts if there are no volumes.
+
+    That is not needed if the agent has a new id, because it then knows no previous task (slave.cpp,
+    recovery).
     """
     if offer.agent_id != reservation.agent_id or not any(task.uncertain for task in pod.tasks):
         return reservation

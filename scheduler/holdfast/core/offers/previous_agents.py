@@ -66,6 +66,7 @@ class PreviousAgents:
         if wait is None or wait.home is not home:
             wait = _HomeWait(home, now + WAIT_SECONDS)
             self._waits[pod.name] = wait
+        # Without `awaited`, the instance takes its previous agent only if that fits at once.
         may_wait = home.awaited and now < wait.until
 
         home_pool = next((pool for pool in pools if pool.hostname == home.hostname), None)

@@ -2,7 +2,8 @@
 
 Releases before 0.17.0 labelled a reservation with the *old key* `resource_id`. dcos-commons before
 0.57.3 destroys foreign volumes with that key if they are offered to it. So in a shared role the
-scheduler replaces it with the *new key*, by calls to the master's operator API.
+scheduler *relabels* the reservation: it replaces that key with the *new key*, by calls to the
+master's operator API. The label's value, the resource id, stays the same.
 
 A reservation can only be relabelled while nothing uses it, which an offer proves. The core holds
 its offers until the master has responded, because a declined offer would go to the other
@@ -45,7 +46,11 @@ class _OpenRequest(NamedTuple):
 
 
 class Relabelling:
-    """The attempts to relabel reservations. There is one attempt between two launches."""
+    """The attempts to relabel reservations.
+
+    A failed attempt must not hold up every offer. So each resource id gets one attempt, and the
+    next one only after its instance has been launched again, with a new executor id.
+    """
 
     def __init__(
         self, ledger: Ledger, outbox: Outbox, offers: HeldOffers, new_id: Callable[[], str]
@@ -78,12 +83,14 @@ class Relabelling:
         is_idle = isinstance(record, Retired) or all(task.dead for task in record.tasks)
         if record.reservation is None or not is_idle:
             return
+        # Correct the record, so that it has the keys that the offers show.
         reservation = pool.with_offered_keys(record.reservation)
         calls = self._take_due_calls(record, reservation, pool)
         if calls:
             request_id = self._new_id()
             self._open_requests[request_id] = _OpenRequest(reservation, pool.agent_id, now)
-            # The flag says that the agent may have either key, until a launch proves which.
+            # The master may apply the call while the agent misses it. `relabelling` records that
+            # the agent may have either key, until the next launch proves which.
             reservation = replace(reservation, relabelling=True)
             self._outbox.send(Relabel(request_id, pool.agent_id, calls))
             name = _pod_of(record).name
@@ -124,7 +131,7 @@ class Relabelling:
         request = self._open_requests.pop(event.id, None)
         if request is None:
             return
-        if not event.no_effect:
+        if not event.no_effect:  # some labels may have changed
             self._decline_offers_of(request.agent_id)
         if event.refusal:
             self._on_failure(request, event)
@@ -139,7 +146,7 @@ class Relabelling:
             self._outbox.send(Decline(offer_ids, 0.0))
 
     def _on_failure(self, request: _OpenRequest, event: RelabelAnswered) -> None:
-        """Log the failure. Restore the record's flag if certainly no label has changed."""
+        """Log the failure. If certainly no label has changed, reset `relabelling` as it was."""
         record = self._record_with(request.reservation.resource_id)
         if record is None or record.reservation is None:
             return

@@ -5,6 +5,9 @@ start, the name is the instance's name, and the key describes what it waits for.
 the scheduler sends SUPPRESS. A new need, or a new key, causes a REVIVE even if offers are not
 suppressed: earlier declines have left filters, and the need may require one of those agents.
 
+A need is *covered* once a REVIVE was sent for its present key. Example: `db-0` begins to wait,
+which causes one REVIVE. It causes no second one until its key changes.
+
 A *sweep* is a need that lasts a few seconds and makes all agents offer once. The offers show
 reservations and volumes that must be cleaned up.
 
@@ -25,9 +28,9 @@ REFILL_SECONDS = 5.0
 """The time in which the ordinary bucket gains one token."""
 
 URGENT_REFILL_SECONDS = 1.0
-"""The same for the bucket of urgent needs. A failover or a move of an instance with replicated
-(Ceph) volumes takes a second or two, and several REVIVE calls. With its own bucket, neither sweeps
-nor an earlier failover delay it."""
+"""The same for a second bucket, which only urgent needs may use. An instance with replicated (Ceph)
+volumes can start on another agent within a second or two, but needs several REVIVE calls for that.
+Sweeps may have emptied the ordinary bucket, and must not delay it."""
 
 REPEAT_SUPPRESS_SECONDS = 10.0
 """SUPPRESS is repeated after this time if offers have arrived in spite of it. They may have been on
@@ -190,7 +193,8 @@ class OfferDemand:
 
     def _suppress_if_due(self, now: float, expects_more: bool) -> None:
         if expects_more and not self._bucket.has_token(now):
-            return  # after a SUPPRESS, the next instances would stay down until there is a token
+            # The next instances would need a REVIVE, and would stay down until there is a token.
+            return
         offers_continue = self._last_offer_at > self._last_call_at
         must_repeat = offers_continue and now - self._last_call_at > REPEAT_SUPPRESS_SECONDS
         if self._may_suppress and (must_repeat or not self.suppressed):

@@ -8,8 +8,9 @@ If thousands wait, most cannot use a given set of offers. A *partial round* ther
 - an instance whose reservation is on an agent that is not among these offers;
 - a new instance, after another new instance of the same kind has found no agent.
 
-Every few seconds a *full round* still tries all instances. A try can also give up a useless
-reservation, and it records for `holdfast explain` why the instance waits.
+Every few seconds a *full round* still tries all instances, because even a failed try is useful. It
+may give up a reservation that Mesos never made. And it records each agent's *refusal*, the reason
+why the instance does not fit there, for `holdfast explain`.
 
 A *pool* is the combined offers of one agent. A `Requirement` is an instance that waits to start.
 """
@@ -40,12 +41,14 @@ class OfferRound:
         self.is_full = is_full
         """Whether the round tries all waiting instances."""
         self.is_large = is_large
-        """Whether there are so many agents that a short step leaves enough for the next step."""
+        """Whether there are many agents. Each step then launches only a few instances, because
+        unused offers remain for the next step."""
         self.tried: dict[str, Requirement] = {}
         """The requirements that the round has tried, by the name of the instance."""
         self.instance_limit: int | None = None
-        """From the second step on: an agent with more instances than this gets no new instance. The
-        emptier agents that earlier steps have used will soon offer again."""
+        """None in the first step. Later, an agent with more instances than this gets no new one.
+        Earlier steps have taken the agents with the fewest instances, which will soon offer
+        again."""
         self.refused_kinds: set[_InstanceKind] = set()
         """The kinds of new instances for which these offers have no room."""
 
@@ -118,7 +121,11 @@ class RoundPlanner:
     ) -> Mapping[str, str]:
         """Record that no agent of the round has room. Return the refusals to report, by hostname.
 
-        For a new instance in a full round, the result includes the refusals of the partial rounds.
+        - An instance that already has a record reports only its own refusals.
+        - For a new instance in a partial round, the round skips the others of its kind from now on.
+          The refusals are collected for the next full round.
+        - For a new instance in a full round, the result includes those collected refusals.
+          Operators then see all agents, and not only those that offer in this round.
         """
         is_new = requirement.name not in self._ledger.pods
         if not is_new:

@@ -83,11 +83,13 @@ class Spreading:
     ) -> Refusal | None:
         """Return a refusal if the instance should wait for a better agent than that of `pool`."""
         rules = spread_rules(spec.placement)
+        # Crowding is, for each SPREAD rule, the number of peers with the agent's value, such as its
+        # zone. Lower is better.
         crowding_here = crowding(rules, pool, peers)
         if not any(crowding_here):  # no peer is there, so no agent is better
             return None
         awaited_agents = self._begin_or_continue_wait(spec.type, now)
-        # The few samples usually spare the loop over all agents.
+        # If no zone has fewer peers, no agent is better. That spares the loop over all agents.
         samples = self._samples.values()
         if not any(crowding(rules, sample, peers) < crowding_here for sample in samples):
             return None

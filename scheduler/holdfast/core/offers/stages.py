@@ -6,7 +6,10 @@ concern. It returns None to continue, or an outcome that ends the attempt: wait,
 the volumes first.
 
 The order protects the data. All checks for a safe start run before a reservation is used or given
-up. Only the stages of `giving_up` give up a reservation.
+up. Only the stages of `giving_up` give up a reservation, and only one without data.
+
+An instance *grows* if an update gives it more resources. If its agent has no room for that, the
+instance *falls back*: it starts with its previous resources.
 """
 
 from collections.abc import Iterable
@@ -56,8 +59,10 @@ FALLEN_BACK = "with its former resources on its volumes, since there is no room 
 def run_stages(matching: MatchingState, attempt: StartAttempt) -> StageOutcome:
     """Run the stages for the instance `attempt.wanted` on the current offers. Return the outcome.
 
-    An instance that was stopped in order to grow may find that the free resources are gone. It
-    then falls back: it starts with its previous resources.
+    1. PREPARATION and RESIZING run first, and may end the attempt.
+    2. PLACEMENT runs with the wanted resources. It is skipped for a growing instance whose volumes
+       are already known not to fit.
+    3. If a growing instance was not launched, PLACEMENT runs again with its previous resources.
     """
     outcome = _first_outcome(PREPARATION, matching, attempt)
     is_new = attempt.wanted.name not in matching.ledger.pods  # the service has no record of it

@@ -51,7 +51,8 @@ def wait_for_unrecorded(matching: MatchingState, attempt: StartAttempt) -> WaitO
         unrecorded = unrecorded_task(matching.ledger, wanted, matching.now)
     if unrecorded is None:
         return None
-    # The timer after which missing parts of the reservation are reserved again must not run now.
+    # If an agent offers only an instance's volumes for a while, the launch reserves the other parts
+    # anew. Reset that timer, because the unknown task may be using those parts.
     matching.bare_volumes.forget(wanted.name)
     matching.result.refuse(wanted.name, unrecorded.hostname, unrecorded.reason)
     return WAIT
@@ -73,16 +74,18 @@ def wait_for_doubtful_move(matching: MatchingState, attempt: StartAttempt) -> Wa
 def wait_for_writers(matching: MatchingState, attempt: StartAttempt) -> WaitOutcome | None:
     """Wait while another task may still write to an external volume of the instance.
 
-    An offer of the instance's reservation proves that its own tasks have ended, but only under the
-    agent id that they ran on.
+    Two writers could destroy such a volume, which comes from a Docker or CSI driver.
+
+    - If the writer is another instance, or runs on an agent that this instance has left, wait.
+    - If it is the instance's own previous task, an offer of its reservation proves that the task
+      has ended. But an agent with a new id proves nothing, because it does not know that task.
     """
     ledger, name = matching.ledger, attempt.wanted.name
     writers = possible_writers(ledger, name, attempt.wanted.config_id)
     if not writers:
         return None
     if not all(writer.is_current(name) for writer in writers):
-        # Another instance, or a predecessor of this one, became a possible writer after the start
-        # was decided. Let the plan decide again.
+        # The plan did not know this writer when it decided on the start. Let it decide again.
         ledger.changes.mark_changed(name)
         return WAIT
     reservation = ledger.pods[name].reservation

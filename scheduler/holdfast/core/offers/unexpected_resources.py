@@ -8,13 +8,18 @@ The *ledger* holds the service's records. An offered resource that no instance u
   is shown to operators. The quarantine is only in memory, and is filled from the offers.
 
 A volume is destroyed only if a stored *destroy intent* names it. An operator's command creates the
-intent. The scheduler creates one by itself only for an empty volume or an unfinished copy.
+intent. The scheduler creates one by itself only for an empty volume, or for a *half copy*: the
+target of a move to another agent that did not finish.
 
 The scheduler gets no confirmation of a DESTROY or an UNRESERVE, and one offer may lack what another
 outstanding offer contains. So a resource counts as gone only after its agent's offers have lacked
 it for some time. Only then are its record and its intent dropped.
 
-A *pool* is the combined offers of one agent to one role.
+A quarantined volume that the service itself made for an instance also keeps that instance from
+starting, because it may have the newest data. `find_unrecorded_volumes` finds these.
+
+A *pool* is the combined offers of one agent to one role. An *external volume* comes from a Docker
+or CSI driver, and a *replicated volume* is an image in Ceph.
 """
 
 from collections.abc import Iterable, Mapping
@@ -53,9 +58,9 @@ LONG_ABSENCE_SECONDS = 60.0
 """How long the offers must lack any other resource. An ending executor may still hold it."""
 
 HALF_COPY_SECONDS = 120.0
-"""How long the offers must lack a *half copy*: the target volume of a move that did not finish. No
-operator would destroy it by name if it came back. The master leaves it out of the offers of an
-agent that is cut off, until the master notices the agent's absence after 75 s."""
+"""How long the offers must lack a half copy. If its agent is cut off and misses the DESTROY, the
+master still omits the volume from the offers for 75 s, until it notices the agent's absence. If the
+record were dropped in that time, the volume would return into the quarantine and stay there."""
 
 RECHECK_SECONDS = 10.0
 """How long offers are requested after one of these times has passed, to confirm the absence."""
@@ -120,13 +125,18 @@ class UnexpectedResources:
         self._destroyed: set[str] = set()
         """The ids of the volumes for which this process has sent a DESTROY."""
         self._exited_executors = latest_ids(())
-        """The ids of the latest executors whose containers, and so whose mounts, are gone."""
+        """A size-limited set of the ids of the executors whose containers and mounts are gone."""
         self.release_guard = ReleaseGuard()
         """Prevents a second UNRESERVE or DESTROY of a resource, which would crash the agent."""
         self._watch_earlier_destroys()
 
     def _watch_earlier_destroys(self) -> None:
-        """Watch the encrypted volumes without a record whose DESTROY was sent before this start."""
+        """Watch the encrypted volumes without a record whose DESTROY was sent before this start.
+
+        Their keys must be deleted once they are gone. An intent's `sent_to` has the agent id and
+        the role to which a previous scheduler sent the DESTROY, and is only set for an encrypted
+        volume.
+        """
         retired_volume_ids: set[str] = set()
         for retired in self._ledger.retired.values():
             retired_volume_ids.update(volume.id for volume in retired.reservation.volumes)
@@ -140,7 +150,8 @@ class UnexpectedResources:
     def on_executor_exited(self, executor_id: str | None) -> None:
         """Restart the timer of the executor's retired reservation, which is offered only from now.
 
-        This matters for replicated (Ceph) volumes, because the executor takes time to detach them.
+        An executor needs time to detach replicated volumes, and holds its resources meanwhile. The
+        offers have lacked them for that reason, and not because they are gone.
         """
         if executor_id is None or not self._ledger.replicated.volumes:
             return
@@ -157,6 +168,7 @@ class UnexpectedResources:
         This also drops the records of the resources that are gone from the agent.
         """
         index = self._ledger.index
+        # The agent's region or zone may have changed, so update the records of its instances.
         record_fault_domain(self._ledger, pool)
         cleanup = _Cleanup(pool, log_lines, now)
         for resource_id, resources in pool.reserved.items():
@@ -172,7 +184,8 @@ class UnexpectedResources:
             for resource in resources:
                 self._clean_unrecorded(cleanup, resource_id, resource)
         self._forget_gone_resources(pool, cleanup.still_present, now)
-        # These timers start last, because the check above stops the timer of all that is offered.
+        # The call above stops the timer of each offered resource. The volumes that are destroyed
+        # now are still in these offers, so their timers start only after that call.
         self._absences |= cleanup.new_absences
         if not cleanup.unreserve:
             return []
@@ -190,10 +203,11 @@ class UnexpectedResources:
             # Only an offer of the complete reservation proves that the container has unmounted its
             # external volumes. So all parts stay reserved until then.
             return
-        # A restored instance can reserve the same id again, and retire it again. That release is no
-        # repetition, so the guard's key includes the id of the retired record.
+        # An operator can give a retired reservation back to its instance, which may later leave it
+        # again. Releasing it then is no repetition, so the guard's key includes the record's id.
         guard_key = f"{resource_id} {retired_id}"
         for resource in pool.reserved[resource_id]:
+            # Destroy a volume with an intent, keep any other volume, and unreserve the rest.
             if volume_id := self._volume_to_destroy(resource, None):
                 self._destroy(cleanup, volume_id, resource_id, resource, retired)
             elif resource.persistence_id is not None:
@@ -218,7 +232,13 @@ class UnexpectedResources:
             self._ledger.put_retired(replace(retired, former_record=pod))
 
     def _clean_unrecorded(self, cleanup: _Cleanup, resource_id: str, resource: Resource) -> None:
-        """Quarantine a resource that is in no record, or release it if an intent names it."""
+        """Quarantine a resource that is in no record, or release it if an intent names it.
+
+        1. A volume with an intent is destroyed.
+        2. Another resource with an intent, such as cpus, is unreserved.
+        3. In a role that other services share, a resource of theirs is ignored.
+        4. Anything else is quarantined.
+        """
         pool, now = cleanup.pool, cleanup.now
         owner = self._foreign_owner(resource)
         if volume_id := self._volume_to_destroy(resource, owner):
@@ -310,9 +330,10 @@ class UnexpectedResources:
         cleanup.log_lines.append(f"destroying volume {volume_id} on {pool.hostname}, {why}")
 
     def _record_destroy(self, volume_id: str, pool: AgentPool, is_retired: bool) -> None:
-        """Remember the DESTROY. If the service keeps the volume's encryption key, also store it.
+        """Remember the DESTROY. For an encrypted volume, also store in its intent that it was sent.
 
-        The key is deleted when the volume is gone, and a later scheduler may have to do that.
+        The volume's key is deleted once the volume is gone. If this scheduler fails before that,
+        its successor learns from the intent which agent to watch.
         """
         ledger = self._ledger
         self._destroyed.add(volume_id)
@@ -344,11 +365,15 @@ class UnexpectedResources:
     def _drop_retired_if_gone(self, retired: Retired, pool: AgentPool, now: float) -> None:
         """Drop a retired record of this agent when its tasks, volumes and resources are gone."""
         ledger, reservation = self._ledger, retired.reservation
+        # `task.since` is when the task entered its present state.
         absence = self._absences.get(retired.id)
         if absence is not None and any(absence.since < task.since <= now for task in retired.tasks):
-            # A task has changed its state since, so it still held its part of the reservation.
+            # A task has changed its state after the timer began. So the resources were missing from
+            # the offers because the task held them, and the timer must start again.
             del self._absences[retired.id]
 
+        # The record stays if these offers are for another role, if a volume is to be kept, or if a
+        # task may still run or write to an external volume.
         if role_for(ledger.service, reservation.pre_reserved_role) != pool.role:
             return
         if not all(volume.id in ledger.destroy_intents for volume in reservation.volumes):
@@ -373,17 +398,23 @@ class UnexpectedResources:
         return retired.reason.code is CauseCode.HALF_COPY and self._ledger.uninstalling is None
 
     def _required_absence(self, retired: Retired) -> float:
-        """Return for how many seconds the offers must lack a retired reservation."""
+        """Return for how many seconds the offers must lack a retired reservation.
+
+        The time is long wherever an ending executor may still hold the resources. It is short only
+        if this process has sent a DESTROY for each volume.
+        """
         pod = retired.former_record
         if self._needs_half_copy_wait(retired):
             return HALF_COPY_SECONDS
         if any(task.unmounting for task in retired.tasks):
             return UNMOUNT_SECONDS  # the executor's resources are offered only after the unmount
         if retired.tasks and self._ledger.spec_of(pod).external_volumes:
-            return LONG_ABSENCE_SECONDS  # the unmount of a fenced volume is untracked, but is slow
+            # No unmount is tracked if the volume's driver cuts off old writers by itself. But the
+            # unmount still takes time.
+            return LONG_ABSENCE_SECONDS
         has_replicated_volumes = bool(pod.mounted_replicated_ids)
         if has_replicated_volumes and pod.executor_id not in self._exited_executors:
-            return LONG_ABSENCE_SECONDS
+            return LONG_ABSENCE_SECONDS  # the executor may still be detaching them
         all_destroyed = all(volume.id in self._destroyed for volume in retired.reservation.volumes)
         return SHORT_ABSENCE_SECONDS if all_destroyed else LONG_ABSENCE_SECONDS
 
@@ -395,7 +426,8 @@ class UnexpectedResources:
             self._absences.pop(name, None)
             return False
         absence = self._absences.setdefault(name, _Absence(now, required_seconds))
-        observed_at = min(now, pool.made_after)  # an offer that has waited shows an earlier state
+        # The scheduler may have held the offers for a while. `made_after` is when they arrived.
+        observed_at = min(now, pool.made_after)
         if observed_at - absence.since < required_seconds:
             return False
         del self._absences[name]
@@ -437,8 +469,9 @@ class UnexpectedResources:
     ) -> dict[str, UnrecordedResource]:
         """Return the instance that a volume without a record blocks, with the reason, or nothing.
 
-        A volume that the service gave up on purpose blocks nothing. Nor does a volume of release
-        0.1.0, which lacks the label `reservation`: that release did not store what it gave up.
+        A volume that the service dropped from its records on purpose (`given_up`) blocks nothing.
+        Holdfast 0.1.0 did not store such decisions, so its volumes block nothing either. They are
+        recognized by their lack of the label `reservation`.
         """
         if POD_LABEL not in labels or RESERVATION_LABEL not in labels:
             return {}

@@ -7,9 +7,13 @@ after the executor has exited (slave.cpp, `executorTerminated`). There are two p
 - The master's FAILURE event for the executor. The master sends it only once.
 - An offer of the executor's resources. A scheduler also sees this proof after its own restart.
 
-`Task.mount_state` stores the state: HELD while the proof is missing, OVERDUE after UNMOUNT_SECONDS,
-FAILED if the agent could not destroy the container, and None after the proof. RELEASED means that
-the proof came before the task's terminal status update.
+`Task.mount_state` stores the state:
+
+- HELD: the task has ended, and the proof is missing.
+- OVERDUE: that has lasted for UNMOUNT_SECONDS. `Task.unmounting` means HELD or OVERDUE.
+- FAILED: the agent could not destroy the container.
+- RELEASED: the proof came before the task's terminal status update.
+- None: nothing remains to wait for.
 
 The *ledger* holds the service's records. A task is in the record of a pod instance (`Pod`), or in a
 `Retired` record if the instance has left that agent.
@@ -45,6 +49,8 @@ class UnmountTracker:
 
     def on_executor_exited(self, event: AgentFailed) -> None:
         """Record from a FAILURE event whether the agent has destroyed the executor's container."""
+        # `destroyed` is True if the event has an exit status, which proves that the container is
+        # gone. It is False if the agent has no exit status, and None if the event does not say.
         if event.destroyed is None or not has_external_volumes(self._ledger):
             return
         ledger, index = self._ledger, self._ledger.index
@@ -152,8 +158,9 @@ def _after_executor_exit(task: Task, is_container_destroyed: bool) -> Task:
         return task
     if is_container_destroyed:
         return replace(task, mount_state=None if task.dead else MountState.RELEASED)
-    # The event has no exit status. That is so if the container could not be destroyed, but also
-    # after a failed launch. If the launch may have failed, the agent's status update decides.
+    # The event has no exit status. Either the container could not be destroyed, or its launch has
+    # failed. The launch may have failed if the task is still STAGING, or if the agent and not the
+    # executor has reported its end. The agent's status update then decides, and not this event.
     if task.state is TaskState.STAGING or ended_by_agent(task):
         return task
     return replace(task, mount_state=MountState.FAILED)

@@ -9,8 +9,13 @@ But Mesos offers nothing that is in use. So if the agent offers all volumes of a
 new id, the instance's tasks have ended. This module then marks them as LOST, so that the instance
 can restart.
 
-The *ledger* holds the service's records. A `Pod` is the record of an instance, and a `Retired` is
-the record of a reservation that an instance has left. The state of this module is only in memory.
+A host may also return with a new id but without an instance's reservation. That is only recorded,
+so that operators can be shown why the instance waits.
+
+A task is *live* if it is recorded as running or starting, and *uncertain* if it is UNREACHABLE,
+LOST or UNKNOWN. The *ledger* holds the service's records. A `Pod` is the record of an instance, and
+a `Retired` is the record of a reservation that an instance has left. The state of this module is
+only in memory.
 """
 
 import math
@@ -52,8 +57,8 @@ class UnreachableAgents:
         self.silent_ids: frozenset[str] = frozenset()
         """The ids of the silent agents."""
         self.new_agent_ids: Map[str, str] = Map()
-        """By unreachable instance, the new agent id under which its host makes offers that lack the
-        instance's reservation."""
+        """The unreachable instances whose host is back with a new agent id, but does not offer
+        their reservation. It maps the instance's name to that new id."""
         self.lost_hosts: Map[str, float] = Map()
         """When Mesos lost each host that had made offers, by hostname. The service may have nothing
         on such a host."""
@@ -135,7 +140,7 @@ class UnreachableAgents:
             return
         for name, agent_ids in self._find_unused_volumes(offers, now).items():
             if len(agent_ids) > 1:
-                continue  # one of these agents has only a copy of the volumes
+                continue  # one agent is a clone of the other, and it is unknown which
             pod, log_line = _with_tasks_lost(self._ledger.pods[name], agent_ids[0], now)
             self._ledger.put_pod(pod)
             self._outbox.log(log_line)
@@ -153,6 +158,7 @@ class UnreachableAgents:
     def _find_silent_ids(self, now: float) -> Iterator[str]:
         """Yield the agent id of each live task whose reconciliation gets no answer."""
         for task_id in self._reconciler.silent_tasks(now):
+            # The owner is the name of an instance, or the id of a retired record.
             record_id = self._ledger.owner_of(task_id) or ""
             record: Pod | Retired | None = self._ledger.pods.get(record_id)
             if record is None:
@@ -202,7 +208,7 @@ class UnreachableAgents:
                 self._set_new_agent_id(name, _new_id_without(pod.reservation, host_offers))
 
     def describe_wait_for_reservation(self, name: str) -> str | None:
-        """Return, for operators, the event that such an instance waits for. None for any other."""
+        """Return what an instance in `new_agent_ids` waits for, as a text. None for any other."""
         agent_id = self.new_agent_ids.get(name)
         pod = self._ledger.pods.get(name)
         if agent_id is None or pod is None or pod.reservation is None:

@@ -66,7 +66,12 @@ def give_up_unused(
     """Give up the reservation if it is useless for `spec`, and return why. None if it is kept.
 
     `pools` are the current offers, by agent and role. The caller has checked that they contain no
-    part of the reservation, or else that the reservation is outdated.
+    part of the reservation, or else that `is_outdated` holds. There are three cases:
+
+    1. svc.yml asks for other volumes, and the reserved ones have no data.
+    2. The tasks have ended, and a later offer of the agent lacks the reservation. So Mesos has
+       dropped the RESERVE.
+    3. No offer proves that, but the launch never started, and ended ABANDON_SECONDS ago.
     """
     reservation = pod.reservation
     assert reservation is not None
@@ -76,14 +81,16 @@ def give_up_unused(
         give_up_reservation(ledger, new_id, pod, why, now)
         return why
 
-    # The volumes of a confirmed reservation are known to exist, and may hold data.
+    # Cases 2 and 3 do not apply to a `confirmed` reservation: its volumes are known to exist, and
+    # may hold data.
     if reservation.confirmed or not all(task.dead for task in pod.tasks):
         return None
     ended_at = max((task.since for task in pod.tasks), default=0.0)
     role = role_for(ledger.service, reservation.pre_reserved_role)
     pool = pools.get(PoolKey(reservation.agent_id, role))
     if pool is not None:
-        observed_at = min(now, pool.made_after)  # an offer that has waited shows an earlier state
+        # The scheduler may have held the offers for a while. `made_after` is when they arrived.
+        observed_at = min(now, pool.made_after)
         if observed_at - ended_at > NEVER_RESERVED_SECONDS:
             ledger.put_pod(replace(pod, reservation=None))  # there is nothing to retire
             return f"nothing was reserved on {hostname}"
@@ -103,6 +110,7 @@ def agents_that_refuse(ledger: Ledger, pod: Pod) -> frozenset[str]:
     failures_in_a_row = min((task.failure_count for task in pod.tasks), default=0)
     if pod.may_hold_data or failures_in_a_row < MAX_REFUSED_LAUNCHES:
         return frozenset()
+    # A task reaches its goal when it becomes available, or finishes.
     has_working_instance = bool(ledger.index.instances_with_goal_reached)
     if not has_working_instance:  # then svc.yml may be at fault, and not the agent
         return frozenset()

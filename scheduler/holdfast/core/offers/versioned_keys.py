@@ -74,7 +74,8 @@ def _keys_and_features(pod: PodSpec) -> Iterator[tuple[str, Feature]]:
             section = resources_path(pod, task).removeprefix(f"pods.{pod.type}.")
             yield f"{section}.resource-limits", versions.RESOURCE_LIMITS
     for name, feature in _task_container_keys(pod):
-        # With an image, the executor itself launches the container of each task.
+        # With an image, the executor asks its agent directly to launch each task's container. The
+        # master never sees these settings, so only the agent's version counts.
         yield name, feature if pod.image is None else feature.sent_by_executor()
 
 
@@ -148,19 +149,23 @@ def may_run_without(
 ) -> bool:
     """Return whether an instance may start on the offering agent, although Mesos ignores the key.
 
+    This is the exception for an instance that ran before Holdfast checked versions. All three
+    conditions below must hold.
+
     `records` are the instance's current record, and its earlier records that are kept with old
     volumes. `definitions` has the stored versions of svc.yml by id. `pool` has the agent's offers.
     """
-    # Mesos must ignore the key, instead of failing the task.
+    # 1. Each of the master and the agent that is too old must ignore the key, and not fail the task
+    # because of it.
     old_components = set(key.feature.too_old(master, agent))
     if not old_components <= set(key.feature.ignored_by):
         return False
-    # The instance may use an agent that has one of its volumes, also after a restore. It may go to
-    # another agent only if the master is too old as well. Otherwise a newer agent may exist.
+    # 2. A newer agent must be no alternative. Either this agent has one of the instance's volumes,
+    # or the master is too old as well, so that no agent would do better.
     has_volume_here = any(_is_on_agent(record, pool) for record in records)
     if not has_volume_here and not key.feature.is_newer_than(master):
         return False
-    # The instance must have run with the key before.
+    # 3. The instance must have run with the key before.
     return any(key in _keys_it_ran_with(record, definitions) for record in records)
 
 
@@ -172,7 +177,7 @@ def _is_on_agent(pod: Pod, pool: AgentPool) -> bool:
 
 
 def _keys_it_ran_with(pod: Pod, definitions: Mapping[str, ServiceSpec]) -> tuple[VersionedKey, ...]:
-    """Return the keys of the last launch, and of the definitions to which recovery may return."""
+    """Return the keys in the versions of svc.yml that the instance was deployed or run with."""
     definition_ids = {pod.deployed_config_id}
     for task in pod.tasks:
         # The definition of the task's last launch, and the last one under which the task worked.

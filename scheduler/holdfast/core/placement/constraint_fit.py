@@ -83,7 +83,8 @@ class ConstraintFit:
             above_limit = sum(max(0, count - self.rule.limit) for count in counts.values())
             return on_forbidden_agents + above_limit
         if operator in _BALANCING_OPERATORS:
-            # The weight makes leaving a forbidden agent a gain, even if it adds imbalance.
+            # An instance on a forbidden agent counts many times. So moving it away lowers the
+            # distance, even if the layout becomes less even.
             return on_forbidden_agents * len(layout) + self._imbalance(counts)
         return on_forbidden_agents
 

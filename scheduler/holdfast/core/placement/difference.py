@@ -7,6 +7,9 @@ cpus, memory, gpus and ports share one `resource_id` label. The disk of each vol
 reservation with the parts of it that the agent offers. If 3 cpus are wanted and 2 reserved cpus are
 offered, it reserves 1 cpu more. For a new instance nothing is offered, so all is reserved.
 
+The label that has the resource id has one of two keys: the *new key*, or the *old key* of earlier
+releases of Holdfast. The field `new_key` of a record or a resource says which.
+
 A *stack* is the value of Mesos' `Resource.reservations`: the role, the principal and the labels.
 """
 
@@ -95,18 +98,19 @@ def compute_placement(
     parts are subtracted from `free`, which is a copy of the pool's free resources. On success, the
     copy replaces the pool's free resources. A refusal leaves the pool unchanged.
     """
+    # 1. Use the label keys that the agent offers, whatever the record says.
     wanted = pool.with_offered_keys(wanted)
     stacks = stacks_for_offer(owner, name, wanted, pool)
 
-    # The id label has a new key and an old key from earlier releases of Holdfast. Mesos does not
-    # merge resources with different labels. So if the offer has both keys, the parts with the old
-    # key are unreserved and reserved again.
+    # Mesos does not merge resources with different labels. So if the offer has parts with both
+    # keys, those with the old key are unreserved, count as free, and are reserved again.
     offered_resources = pool.reserved.get(wanted.resource_id, ())
     with_old_key = [part for part in offered_resources if part.new_key != wanted.new_key]
     if with_old_key:
         offered = pool.offered_parts(wanted, without=with_old_key)
         for part in with_old_key:
             free.add(part)
+    # 2. Collect the operations for the cpus, memory, gpus and ports, and then for the volumes.
     change = _ReservationChange(owner.service.principal, pool, free, wanted, offered, stacks)
     change.unreserve += [part.raw for part in with_old_key]
 
@@ -118,12 +122,15 @@ def compute_placement(
         return volumes_with_messages
     pool.set_free(free)
 
-    # `replace` is slow, and a new instance usually needs none.
+    # 3. Build the record to store. Its volumes get the chosen disks, and `seen`, the list of the
+    # parts that are certain to exist, is computed anew. `replace` is slow, so it is skipped if
+    # nothing changes, as for most new instances.
     reservation = wanted
     volumes = tuple(volume for volume, _ in volumes_with_messages)
     has_changed_volume = any(map(is_not, volumes, wanted.volumes))
     if wanted.seen is not None or has_changed_volume:
         reservation = replace(wanted, volumes=volumes, seen=None)
+    # A reservation is new if its volumes are not known to exist, and no part of it is offered.
     is_new = not reservation.confirmed and pool.reserved.keys().isdisjoint(stacks)
     if not is_new:
         reservation = _with_certain_parts(reservation, offered)
@@ -146,10 +153,13 @@ def compute_placement(
 def _with_certain_parts(reservation: Reservation, offered: ExistingResources) -> Reservation:
     """Return the record with the parts that are certain to exist before the operations run.
 
-    Mesos may drop an operation, so a later start may only wait for the parts that were offered.
-    The record lists these parts only if they are less than the complete reservation.
+    Mesos may drop an operation without notice. If 2 cpus are offered and a third is being reserved,
+    only 2 are certain. A later start must not wait for the third, which may never exist.
+
+    The record's field `seen` has the certain parts, or None if the complete reservation is certain.
+    `surely_existing` returns them in either case.
     """
-    # `confirmed` means that the volumes may hold data. An offered volume may, whoever created it.
+    # `confirmed` means that the volumes exist and may hold data. An offer of one proves that.
     confirmed = reservation.confirmed or bool(offered.volumes)
     certain_parts = reservation.surely_existing.intersection(offered)
     is_incomplete = confirmed and certain_parts != reservation.surely_existing
@@ -296,7 +306,8 @@ class _ReservationChange:
         reserved_mb = sum(part.amount for part in empty_parts if part.source == disk.source)
         missing_mb = round(volume.size_mb - reserved_mb, 3)
         if missing_mb > 0:
-            # Only the root disk can give more space. On another disk, the empty `free` refuses.
+            # More space is only taken from the root disk, which has no `source`. For another disk,
+            # an empty `FreeResources` produces the refusal.
             free = self.free if volume.source is None else FreeResources(self.free.role)
             refusal = free.take({"disk": missing_mb}, already_held=("disk",))
             if refusal is not None:

@@ -7,9 +7,13 @@ record of all that it has reserved on one agent. There is one function for each 
 - `place_on_reservation`: the instance starts again on its reservation and its volumes.
 - `place_in_running_executor`: the executor runs, and more tasks start in it.
 
+Two more functions serve an update that enlarges an instance. `take_room_to_grow` checks that the
+agent has the additional resources, and `growth_operations` enlarges the volumes.
+
 Mesos may drop a RESERVE or a CREATE without notice. So the record says which parts of a reservation
-are *certain* to exist, and it is *confirmed* once its volumes exist and may hold data. Mesos offers
-nothing that is in use. So an offer of all certain parts proves that no executor uses them.
+are *certain* to exist (`surely_existing`), and it is *confirmed* once its volumes exist and may
+hold data. Mesos offers nothing that is in use. So an offer of all certain parts proves that no
+executor uses them.
 
 A *pool* is the combined offers of one agent to one role. A successful placement subtracts the
 resources that it takes from the pool. Amounts are rounded to three decimals, as in Mesos.
@@ -65,11 +69,13 @@ def place_new_instance(
     refusal = (
         guardrail_refusal(owner.guardrails, spec, pool, peers)  # the operator's site policy
         or first_refusal(spec.placement, pool, peers)  # the constraints in svc.yml
+        # If the site policy forbids the home region, `home` returns None, for any region.
         or region_refusal(spec, pool, owner.guardrails.home(home_region))
     )
     if refusal:
         return refusal
     free = pool.copy_of_free(spec.pre_reserved_role)
+    # A port that is not `on_host` is on the instance's own IP address, and is always free.
     reusable = [port for port in previous_ports if not port.on_host or free.has_port(port.number)]
     ports = assign_ports(spec, free, reusable)
     if isinstance(ports, Refusal):
@@ -90,7 +96,7 @@ def place_new_instance(
         gpus=gpus,
         pre_reserved_role=spec.pre_reserved_role,
         framework_id=owner.framework_id,
-        new_key=True,  # the current key of the id label; earlier releases wrote another key
+        new_key=True,  # label the resource id with this release's label key, not the old one
     )
     return compute_placement(owner, name, spec, wanted, pool, free, NOTHING_OFFERED)
 
@@ -157,7 +163,8 @@ def place_in_running_executor(
     The executor uses its own cpus and memory and all volumes, so the offer lacks these. The result
     still names the volumes, because Mesos requires the same ExecutorInfo for each further task.
     """
-    # Tasks of one resource set share its resources, so each set counts once.
+    # A resource set is a group of resources in svc.yml that several tasks can use in turn. So each
+    # set counts once.
     resource_sets = {resources.id: resources for resources in map(spec.resources, tasks)}.values()
     needed = {
         "cpus": _rounded_sum(resources.cpus for resources in resource_sets),
@@ -173,9 +180,8 @@ def place_in_running_executor(
     if isinstance(to_reserve, Refusal):
         return to_reserve
 
-    stacks = owner.reservation_stacks(
-        name, reservation
-    )  # the role and the labels, by `resource_id`
+    # A stack is the value of `Resource.reservations`, with the role and the labels.
+    stacks = owner.reservation_stacks(name, reservation)
     as_reserved = {"reservations": stacks[reservation.resource_id]}
     free.take(to_reserve)
     pool.set_free(free)
@@ -202,8 +208,9 @@ def _amounts_to_reserve_again(
 ) -> dict[str, float] | Refusal:
     """Return the amounts that tasks need beyond the offered ones, by resource name, or a refusal.
 
-    Only a part that is not certain may be reserved again, because Mesos may have dropped its
-    RESERVE. A certain part that the offer lacks may be in use, so the tasks wait for that part.
+    The offer may lack a part for two reasons. If the part is not certain, Mesos may have dropped
+    its RESERVE, so it is reserved again from `free`. If it is certain, it exists and may be in use,
+    so the tasks wait for it.
     """
     certain = reservation.surely_existing
     to_reserve: dict[str, float] = {}

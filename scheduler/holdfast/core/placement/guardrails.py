@@ -7,6 +7,9 @@ least number of agents or zones with a copy. A `Breach` names the rule that woul
 All code that gives an instance a new location calls this module: the first placement, a move, a
 restore, and the adoption of another scheduler's instance. No operator command overrides a breach.
 Each check returns None if the policy allows the location.
+
+The class is *unknown* while the scheduler cannot determine the service's rules. `rails.unknown` is
+then the breach that says why, and is otherwise None.
 """
 
 from collections.abc import Iterable, Iterator
@@ -29,6 +32,7 @@ def location_breach(
     Every location that an instance gets passes this check. If the class lists regions, an agent
     without a region is refused. While the class is unknown, every agent is refused.
     """
+    # `rails.region` returns the breach for a forbidden region, or None.
     return encryption_breach(rails, volumes) or rails.region(region)
 
 
@@ -39,7 +43,7 @@ def guardrail_refusal(
 
     `peers` are the locations of the other instances of the pod type.
     """
-    if not rails.applies:
+    if not rails.applies:  # the policy has no rules on this service's data
         return None
     breach = (
         location_breach(rails, agent.region)
@@ -76,6 +80,7 @@ def new_volumes_breach(rails: Guardrails, spec: PodSpec) -> Breach | None:
     """
     if rails.unknown:
         return rails.unknown
+    # `of_stores` yields a breach for each way of storing data that the class forbids the pod.
     storage_breaches = of_stores(rails, spec)
     return next(storage_breaches, None)
 

@@ -4,6 +4,9 @@ Holdfast labels each dynamic reservation with an id, the framework id, the servi
 instance, such as `db-0`. The cpus, memory, gpus and ports of an instance share one id. The disk of
 each volume has its own id. By these labels the scheduler recognizes its resources in later offers.
 
+The label with the id has one of two keys. Releases before 0.17.0 wrote the *old key*, and later
+ones write the *new key*. The field `new_key` of a record says which one its label has.
+
 A pod may have a `pre-reserved-role`. Its reservations then refine the agent's static reservation
 for that role, as in dcos-commons: `slave_public` and `db-role` give `slave_public/db-role`.
 """
@@ -22,7 +25,7 @@ Json = dict[str, Any]
 """A Mesos message in its JSON form."""
 
 RESOURCE_ID = messages.RESOURCE_ID
-"""The key under which a parsed resource has its id label, whichever key Mesos has for it."""
+"""The old key. Parsing an offer puts the id under this key, even if Mesos has the new key."""
 
 FRAMEWORK_ID_LABEL = "framework_id"
 """The key of the label with the id that the framework had when it made the reservation."""
@@ -104,7 +107,8 @@ class ReservationOwner:
             SERVICE_LABEL: self.service.name,
             POD_LABEL: pod,
         }
-        # A reservation with the old key was made without this label, and labels must match exactly.
+        # In a role that other frameworks share, add the label against Marathon. A reservation with
+        # the old key was made without it, and Mesos only matches exactly equal labels.
         guard = MARATHON_GUARD_LABEL if reservation.new_key and self.service.shared_role else {}
         labels_by_id = {reservation.resource_id: _id_label(reservation) | common | guard}
 

@@ -184,13 +184,18 @@ class AgentPool:
     def main_resource(self, resource_id: str) -> Resource | None:
         """Return the offered resource whose labels count for this id. None if none has the id.
 
-        Resources with one id can have different labels. A volume has priority, then the new key.
+        Resources with one id can have different labels, for example some with the old key and some
+        with the new key. A persistent volume is preferred, and then a resource with the new key.
         """
         parts = self.reserved.get(resource_id, ())
         return max(parts, key=lambda part: (bool(part.persistence_id), part.new_key), default=None)
 
     def with_offered_keys(self, reservation: Reservation) -> Reservation:
-        """Return the record, with `new_key` of it and of its volumes as the offer shows them."""
+        """Return the record, with `new_key` of it and of its volumes as the offer shows them.
+
+        `new_key` says whether the id label has the new key. The record may be wrong about that,
+        because Mesos may or may not have applied a call that changes the key.
+        """
         volumes = tuple(map(self._with_offered_key, reservation.volumes))
         reservation = self._with_offered_key(reservation)
         if volumes == reservation.volumes:

@@ -22,8 +22,8 @@ def grow_ahead_of_update(
 ) -> Iterator[str]:
     """Request the new sizes for the instances that need them early. Yield a log line for each.
 
-    `down` are the names of the instances that do not serve. `is_update_blocked_by_others` takes
-    such a name, and returns whether other instances keep the update from reaching that instance.
+    `down` are the names of the instances that do not serve. `update_waits` takes such a name, and
+    returns whether other instances keep the update from reaching that instance.
     """
     for name in sorted(down):
         pod = ledger.pods.get(name)

@@ -6,8 +6,12 @@ Both apply only to a volume that no instance uses:
 - a *quarantined* one, which an agent offers although no record explains it.
 
 `destroy` stores an *intent* in the ledger, which holds the service's records. The scheduler sends
-DESTROY when the agent next offers the volume. `forget` only drops the record, for a machine that
-will never return. Replicated volumes (images in Ceph) are passed on to `core/replicated`.
+DESTROY when the agent next offers the volume. `forget` destroys nothing. It drops the record of a
+retired volume, for a machine that will never return, or lets an instance start without its
+quarantined volume. Replicated volumes (images in Ceph) are passed on to `core/replicated`.
+
+A *move* copies an instance's data to new volumes on another agent, its *target*. The target of an
+unfinished move is a *half copy*, and is normally refused here.
 
 The public functions return the reply to the operator, and raise CommandRefused.
 """
@@ -44,6 +48,8 @@ def destroy_volume(
         return _destroy_move_target(ledger, move, volume_id, owner)
     if not replicated.is_replicated(ledger, volume_id):
         return _destroy_local(ledger, volume_id, owner, quarantined, now)
+    # `framework` is None, unless the image's claim (a note in Ceph on who has attached it) names
+    # another framework.
     volume, framework = replicated.check_destruction(ledger, volume_id, now)
     _require_owner(ledger, volume_id, owner, framework, f"framework {framework} (by its claim)")
     return replicated.destroy(ledger, volume)
@@ -53,6 +59,7 @@ def _refuse_in_use(ledger: Ledger, volume_id: str) -> None:
     """Raise Conflict if an instance has the volume."""
     for name, pod in ledger.pods.items():
         if volume_id in pod.volume_ids or _is_held_by_executor(pod, volume_id):
+            # Replacing an instance with replicated volumes needs this confirmation.
             confirmation = f" --confirm {name}:empty" if pod.data_outlives_agent else ""
             raise Conflict(
                 f"{name} uses volume {volume_id}. Nothing was changed. To release it first, type"
@@ -63,8 +70,8 @@ def _refuse_in_use(ledger: Ledger, volume_id: str) -> None:
 def _is_held_by_executor(pod: Pod, volume_id: str) -> bool:
     """Return whether the instance's executor was launched with the volume, and may still run.
 
-    The recorded reservation may lack such a volume: `--rebuild` of release 0.2.0 stored it as
-    retired.
+    Normally the instance's reservation lists such a volume too. But when release 0.2.0 rebuilt lost
+    records from Mesos, it could record a volume in use as retired.
     """
     if pod.executor is None or all(task.dead for task in pod.tasks):
         return False
@@ -88,16 +95,17 @@ def move_copying_to(ledger: Ledger, volume_id: str) -> Move | None:
 def _destroy_move_target(ledger: Ledger, move: Move, volume_id: str, owner: str | None) -> str:
     """Release the target of a move that no longer copies. Refuse for any other move.
 
-    The scheduler normally destroys such a target by itself. It keeps the target while the move is
-    *doubted*: the records may be an old copy, and the instance may have switched to the target and
-    written to it since. The operator's command ends that doubt.
+    When a move is abandoned, the scheduler normally destroys its target by itself. But the records
+    may have been restored from an old copy. The move may then have finished long ago, and the
+    target may have the newest data. While that is possible, the move is *doubted* and its target is
+    kept. The operator's command ends the doubt, so that the scheduler destroys the target.
     """
     name = move.pod
     target_ids = [volume.id for volume in move.target.volumes] if move.target else []
     if (
         name in ledger.observed.doubted_moves
         and target_ids
-        and not move.wants_target
+        and not move.wants_target  # the move no longer intends to switch to the target
         and owner is None
     ):
         del ledger.observed.doubted_moves[name]
@@ -175,8 +183,8 @@ def forget_volume(
 
     item = quarantined.get(target)
     if item is not None and item.owner is None and RESOURCE_ID in item.labels:
-        # A quarantined volume of this service may have an instance's data, so that instance does
-        # not start with an empty volume until the operator gives the quarantined one up.
+        # A quarantined volume of this service may have an instance's newest data, so it keeps that
+        # instance from starting. Storing its id as given up ends that.
         ledger.give_up((item.labels[RESOURCE_ID],))
         return (
             f"{target} was forgotten, but not destroyed: it stays quarantined on {item.hostname},"
@@ -234,7 +242,7 @@ def _require_no_task(ledger: Ledger, retired: Retired) -> None:
             " Repeat the command when it has stopped",
         )
     for writer in unreachable_writers(ledger, name):
-        if writer.retired == retired.id:
+        if writer.retired == retired.id:  # a task of this record, whose end Mesos cannot report
             raise Conflict(
                 f"{name}: {writer.describe(name)}. Nothing was changed. Make sure that it has"
                 " stopped,"

@@ -82,8 +82,9 @@ class Duplicate:
     """Whether the instance has left this host because its executor found other or older data
     there. This is not stored, so a restarted scheduler does not know it."""
     has_other_ids: bool = False
-    """Whether a volume has another `resource_id` than the record. An instance gets new ids each
-    time that Holdfast adopts it from another scheduler."""
+    """Whether a volume has another `resource_id` than the record. When Holdfast *adopts* an
+    instance, which means taking it over from another scheduler, its resources get new ids and
+    labels. A clone from before the adoption still has the old ones, and cannot be used."""
 
     @property
     def host_label(self) -> str:
@@ -132,6 +133,8 @@ class Duplicate:
 
         While an agent is unreachable, Mesos admits a clone that has its id. The clone then is the
         recorded host, and the original can only return with a new id, as the duplicate.
+        `wrong_volumes` are those in which the executor has found other or older data than it
+        expected.
         """
         pod = pods.get(self.pod)
         return pod is not None and any(volume.id in self.volumes for volume in pod.wrong_volumes)
@@ -143,7 +146,8 @@ def advice_on_duplicates(
     """Return for each instance whose volumes another host offers how to use those volumes.
 
     The scheduler never replaces such an instance with empty volumes by itself, and an operator who
-    wants to replace it is shown this advice first. Duplicates in `check_destruction` are left out.
+    wants to replace it is shown this advice first. `to_destroy` has the ids of the duplicates that
+    are marked for destruction, which are left out.
     """
     advice: dict[str, list[str]] = {}
     for duplicate in sorted(duplicates, key=lambda duplicate: duplicate.id):

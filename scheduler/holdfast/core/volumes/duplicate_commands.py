@@ -72,8 +72,9 @@ def use_duplicate(
 ) -> str:
     """Make the host of the duplicate the recorded one.
 
-    `offer` is the last offer of that host. `unreachable` has the ids of the unreachable agents.
-    The reservation is that of a present instance, or a *retired* one that an instance has left.
+    `offer` is the last offer of that host. `unreachable` has the ids of the unreachable agents. The
+    reservation is that of a present instance, or a *retired* one that an instance has left. All
+    checks come first. Then the record gets the new host, and its tasks count as ended.
     """
     record = _record_of(ledger, duplicate)
     pod = record.former_record if isinstance(record, Retired) else record
@@ -81,6 +82,8 @@ def use_duplicate(
     assert reservation is not None
 
     _require_all_volumes(ledger, duplicate, reservation)
+    # When Holdfast adopts an instance from another scheduler, it gives the volumes new labels.
+    # `is_ours` is False before that. A clone from before the adoption has the wrong labels.
     if is_ours(pod) and duplicate.has_old_labels:
         raise Conflict(
             f"{duplicate.host_label} has the volumes of {pod.name} as they were before its"
@@ -139,6 +142,7 @@ def _on_offering_host(pod: Pod, reservation: Reservation, offer: Offer, now: flo
             frozenset(volume.id for volume in reservation.volumes)
         )
     tasks = tuple(_as_given_up(task, now) for task in pod.tasks)
+    # Clearing `replace_at` cancels a scheduled replacement with empty volumes.
     return replace(pod, reservation=moved, tasks=tasks, replace_at=None)
 
 
@@ -146,7 +150,7 @@ def _as_given_up(task: Task, now: float) -> Task:
     """Return the task's record as ended, so that it starts on the new host without a backoff."""
     if task.failure_count:
         task = replace(task, failure_count=0, backoff_ends_at=0.0, since=now)
-    # GONE_BY_OPERATOR must not remain, because that state has the instance replaced.
+    # GONE_BY_OPERATOR becomes GONE, because it would make the scheduler replace the instance.
     if task.dead and task.state is not TaskState.GONE_BY_OPERATOR:
         return task
     return replace(task, state=TaskState.GONE, ready=False, since=now, message=LEFT_HOST)
@@ -193,6 +197,7 @@ def _require_stopped(
 ) -> None:
     """Raise Conflict if the instance runs on the recorded host, or may write to shared storage."""
     name, host = pod.name, duplicate.recorded_host_label
+    # `servers` are the instance's tasks, whether Holdfast or the old scheduler runs them.
     runs = any(task.live for task in pod.servers)
     if runs and duplicate.recorded.agent_id not in unreachable:
         raise Conflict(
@@ -220,6 +225,7 @@ def _require_may_change_host(ledger: Ledger, pod: Pod, offer: Offer, force: bool
             f" another agent, type `holdfast pod failover {name}`"
         )
     move = ledger.moves.get(name)
+    # A move copies the data to another agent, and then switches the instance to that agent.
     if move is not None and move.phase in PHASES_BEFORE_SWITCH:
         raise Conflict(
             f"{name} is being moved. {UNCHANGED}. First type `holdfast pod move {name} --cancel`"

@@ -7,6 +7,11 @@ holds the service's records. Afterwards the instance recovers as if its agent ha
 
 An instance that runs is stopped only after the agent has offered the volume, together with enough
 resources for the instance. Until then the command waits, and the core tries it again in each step.
+
+give_back.py drives the command: it calls `find`, `left_together`, `is_ready` and `give_back` in
+this order. Instances that left their volumes together, as in the restore of a backup, are a *group*
+and return together. A *move* copies an instance's data to another agent, and retires the old
+volumes. Returning to those undoes the move.
 """
 
 from collections.abc import Callable, Collection, Sequence
@@ -52,7 +57,8 @@ OFFER_TIMEOUT_SECONDS = 7.0
 """How long the agent has to offer the volume before the command is refused."""
 
 OFFER_VALID_SECONDS = 60.0
-"""How long an offer counts as proof. The command may still wait for a disruption check."""
+"""How long an offer proves that the volume exists. After the offer, the command may still wait
+for svc.yml's `disruption-check`, which asks the service whether the instance may stop."""
 
 
 @dataclass(slots=True)
@@ -110,7 +116,7 @@ class LocalVolumeKeeper:
         return [
             self._former(retired)
             for retired in self._ledger.retired.values()
-            # An instance has a rank if svc.yml still asks for it.
+            # An instance has a position only if svc.yml still asks for it.
             if retired.group == group and self._ledger.position_if_wanted(retired.pod) is not None
         ]
 
@@ -121,6 +127,7 @@ class LocalVolumeKeeper:
             retired.id,
             retired.reservation.volumes,
             how=f"return to agent {retired.reservation.hostname}, where the volume is",
+            # The rule of the operator's site policy that forbids data there, if any.
             breach=reservation_breach(self._ledger.guardrails, retired.reservation),
             is_half_copy=retired.reason.code is CauseCode.HALF_COPY,
             is_half_restored=is_half_restored(retired.former_record),
@@ -133,13 +140,14 @@ class LocalVolumeKeeper:
     ) -> bool:
         """Return True once the volumes have been offered and the instances may stop.
 
-        Return False while an offer is awaited. Raises CommandRefused.
+        Return False while an offer is awaited. Raises CommandRefused. `may_stop` raises that if a
+        rule forbids stopping the instances, and takes the rules to skip.
         """
         records = [self._ledger.retired[former.id] for former in returning]
         for retired in records:
             self._require_allowed_host(retired, returns_alone=len(records) == 1)
-        # Refuse early by all rules but the service's disruption check, which runs only once the
-        # volumes have been offered.
+        # Refuse early if possible. But skip svc.yml's `disruption-check`, which sends a request. It
+        # runs in the second call, once the volumes have been offered.
         may_stop({StopRule.CHECK})
         try:
             if not self._are_all_offered(records, now):
@@ -155,9 +163,10 @@ class LocalVolumeKeeper:
     def _require_allowed_host(self, retired: Retired, returns_alone: bool) -> None:
         """Raise Conflict if the host is in maintenance, or placement rules forbid it by now.
 
-        A group is not checked against the placement rules, because its other instances move too.
+        Also raise it for volumes that still belong to dcos-commons or Marathon. A group is not
+        checked against the placement rules, because its other instances change their agents too.
         """
-        if was_never_adopted(retired.former_record):  # the volumes have another scheduler's labels
+        if was_never_adopted(retired.former_record):  # they have that scheduler's labels
             raise Conflict(
                 describe_kept_volumes(self._ledger, retired.former_record, retired.reason)
             )
@@ -192,7 +201,7 @@ class LocalVolumeKeeper:
         pod = self._ledger.pods.get(retired.pod)
         return (
             (pod is not None and pod.has_live_tasks)
-            or not retired.reservation.confirmed
+            or not retired.reservation.confirmed  # Mesos may never have created the volumes
             or any(task.state is TaskState.GONE_BY_OPERATOR for task in retired.tasks)
         )
 
@@ -255,6 +264,7 @@ class LocalVolumeKeeper:
         for other in vacated:
             if other is not None and other.hostname == agent.hostname:
                 free.add_as_unreserved(other.with_all_existing().surely_existing)
+        # Treat the instance as having only its volumes, and ask whether all the rest is free.
         only_volumes = replace(reservation, cpus=0.0, memory_mb=0.0, gpus=0.0, ports=())
         spec = self._ledger.service.pod(retired.former_record.type)
         return take_room_to_grow(self._executor, spec, only_volumes, free)
@@ -264,7 +274,12 @@ class LocalVolumeKeeper:
     def give_back(self, former: FormerData, reason: Cause | None, now: float) -> str:
         """Exchange the instance's record with the retired one, and return the reply.
 
-        `reason` is given if the instance returns in a group, and is stored with what it leaves.
+        `reason` is given if the instance returns in a group, and is stored with the volumes that it
+        leaves. The steps are:
+
+        1. Retire the instance's present reservation, if it has one.
+        2. Make the retired record the instance's record again.
+        3. Restart the instances that depend on this one, if its address has changed for them.
         """
         ledger, name = self._ledger, former.pod
         retired = ledger.retired[former.id]
@@ -274,14 +289,17 @@ class LocalVolumeKeeper:
         volume_ids = ", ".join(volume.id for volume in retired.reservation.volumes)
         restored = Cause(CauseCode.VOLUME_RESTORED, f"restored {volume_ids} in its place")
         undoes_move = retired.reason.code is CauseCode.MOVED
-        # While a replacement or the restore of a backup is under way, the volumes have no data yet.
+        # Whether the present volumes have data. They have none yet while the instance is still
+        # being replaced, or restored from a backup.
         had_data = present_reservation is not None and not activities(
             ledger, name, NEW_DATA_ACTIVITIES
         )
 
+        # 1. Retire the present reservation. The remarks are further sentences of the reply.
         remarks = []
         if present is not None and present_reservation is not None:
-            # After a move, both volumes have the data of one member, with another address on each.
+            # Undoing a move is like a move back. With the code MOVED, a later return to these
+            # volumes is treated as a move too.
             code = CauseCode.MOVED if undoes_move and had_data else restored.code
             why = reason or Cause(code, restored.text)
             ledger.put_retired(Retired(self._new_id(), present, why, now))
@@ -290,29 +308,33 @@ class LocalVolumeKeeper:
             remarks.append(describe_kept_volumes(ledger, present, why))
         else:
             self._correct_last_retirement(retired, restored)
+        # Mention the Ceph volumes that the instance leaves, unless a remark above covers them.
         is_explained = present_reservation is not None and not undoes_move
         if present is not None and present.replicated_volume_ids and not is_explained:
             remarks.append(describe_kept_replicated(present, ledger.replicas))
 
+        # 2. Store the returned record.
         returned = self._returned_record(retired, present, wait.agent if wait else None, now)
         ledger.put_pod(returned, reason or restored)
         for volume in retired.reservation.volumes:
-            # Replicated volumes that were found for this path no longer compete for the instance.
+            # The scheduler may have found Ceph volumes for this path that no record had. Retire
+            # them, so that the instance never switches to one of them.
             retire_found_volumes(ledger, name, volume.path)
         ledger.drop_retired(retired.id)
+        # 3. The instances that depend on this one still use the address that it leaves, so they
+        # must restart. That is skipped for a replacement (with a `predecessor`), a group or a move.
         if had_data and returned.predecessor is None and reason is None and not undoes_move:
-            mark_dependents_for_restart(
-                ledger, returned
-            )  # its peers know the instance at another address
+            mark_dependents_for_restart(ledger, returned)
 
         host = retired.reservation.hostname
         reply = f"{name} starts on volume {volume_ids} when agent {host} offers it"
         return ". ".join([reply, *(remark for remark in remarks if remark)])
 
     def _correct_last_retirement(self, returning: Retired, restored: Cause) -> None:
-        """Correct the reason of the instance's newest retired record, if that is another one.
+        """Correct the reason of the instance's newest retired record, unless that one returns.
 
-        That reason may say that the instance starts with an empty volume, which was never created.
+        Example: db-0 leaves volume A, later leaves volume B in a replacement, and returns to A
+        before it has got a new volume. B's reason still says that db-0 starts with an empty volume.
         """
         candidates = (
             retired
@@ -332,24 +354,24 @@ class LocalVolumeKeeper:
             # A task of that record may still write to an external volume. An offer under another
             # agent id does not prove that it has stopped.
             agent = None
+        # On volumes that have data, the work of a first start must not run again.
         pod = skip_first_time_work_if_used(self._ledger, revived(retired, agent, now))
         if present is None:
             return pod
 
-        successor = predecessor_after(present)
+        # The address of the instance that has run in the meantime, or None if none has.
+        interim = predecessor_after(present)
         has_never_run = (
             pod.pending_hook and pod.deployed_config_id is None and pod.predecessor is None
         )
-        if successor is not None and has_never_run:
-            # The instance left these volumes before a task had run on them. So it starts as the
-            # replacement of what has run since, but no backup is restored over its volumes.
-            pod = replace(
-                pod, pending_hook=REPLACE_HOOK, predecessor=replace(successor, source=None)
-            )
+        if interim is not None and has_never_run:
+            # No task has ever run on the returning volumes, so they are empty. The instance
+            # therefore starts as a replacement of the interim one, with svc.yml's hook `replace`.
+            # `source=None` keeps a backup from being restored onto the volumes.
+            pod = replace(pod, pending_hook=REPLACE_HOOK, predecessor=replace(interim, source=None))
         if retired.reason.code is CauseCode.MOVED and present.reservation is not None:
-            pod = replace(
-                pod, address_before_move=origin_of(present)
-            )  # the address that its peers know
+            # This undoes a move. Record the present address, which the other instances know.
+            pod = replace(pod, address_before_move=origin_of(present))
         return pod
 
 

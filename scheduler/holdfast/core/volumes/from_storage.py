@@ -1,12 +1,20 @@
 """Gives a replicated volume back to its pod instance, for `holdfast volumes restore`.
 
 A *replicated volume* is an image in a Ceph pool (the *storage*). When its instance leaves it, for
-example in `pod replace`, the volume is *retired*: it is kept, and its record gets the field `left`.
-The command returns the instance to such a volume. With a target of the form `ID@NAME`, the instance
-gets a new volume instead, which is a copy of that snapshot.
+example in `pod replace`, the volume is *retired*: it is kept, and the field `left` of its record
+says when and why. The command returns the instance to such a volume. With a target of the form
+`ID@NAME`, the instance gets a new volume instead, which is a copy of that snapshot.
 
 Either way the instance's present volumes are retired in turn, so nothing is lost. The code here
 only changes the ledger, which holds the service's records.
+
+`left` also says which *first-time work* is on the volume, so that this work does not run again.
+`left.done` has the finished one-off tasks, or is None if they are unknown. `left.hook` is the hook
+of svc.yml, such as `create`, that had yet to run.
+
+give_back.py drives the command: it calls `find`, `left_together`, `is_ready` and `give_back` in
+this order. Instances that left their volumes together, as in the restore of a backup, are a *group*
+and return together.
 """
 
 from collections.abc import Callable, Sequence
@@ -82,7 +90,7 @@ class ReplicatedVolumeKeeper:
         return [
             self._former(member, member.id)
             for member in self._ledger.replicas.retired_together_with(volume).values()
-            # An instance has a rank if svc.yml still asks for it.
+            # An instance has a position only if svc.yml still asks for it.
             if self._ledger.position_if_wanted(member.pod) is not None
         ]
 
@@ -91,6 +99,7 @@ class ReplicatedVolumeKeeper:
         _, is_snapshot, snapshot = target.partition("@")
         # The other volumes that the instance had at that time return with the named one.
         volumes = volumes_returning_with(self._ledger.replicas, volume, snapshot)
+        # A breach is a rule of the operator's site policy that forbids using the volume.
         breaches = (volume_return_breach(self._ledger, returning) for returning in volumes)
         return FormerData(
             volume.pod,
@@ -98,7 +107,8 @@ class ReplicatedVolumeKeeper:
             volumes,
             how=f"begin on {target}",
             breach=next((breach for breach in breaches if breach), None),
-            is_half_copy=is_half_copy(volume),
+            is_half_copy=is_half_copy(volume),  # the target of a move that did not finish
+            # `partial` means that the volume was still being filled from a backup.
             is_half_restored=not is_snapshot and volume.left is not None and volume.left.partial,
         )
 
@@ -107,7 +117,8 @@ class ReplicatedVolumeKeeper:
     ) -> bool:
         """Return True once the storage has the data and the instances may stop.
 
-        Return False while a response of the storage is awaited. Raises CommandRefused.
+        Before an instance is stopped, Ceph must list its images anew, which proves that the data
+        still exists. Return False while that listing is awaited. Raises CommandRefused.
         """
         ledger = self._ledger
         is_group = len(returning) > 1
@@ -122,7 +133,7 @@ class ReplicatedVolumeKeeper:
             _require_room_for_copies(
                 ledger, volumes_returning_with(ledger.replicas, volume, snapshot)
             )
-        may_stop(())
+        may_stop(())  # raises if any rule forbids stopping the instances; () skips no rule
         return True
 
     def _has_new_listing(
@@ -154,19 +165,19 @@ class ReplicatedVolumeKeeper:
     def give_back(self, former: FormerData, reason: Cause | None, now: float) -> str:
         """Give the instance the retired volumes or copies of the snapshot, and return the reply.
 
-        `reason` is given if the instance returns in a group, and is stored with what it leaves.
+        `reason` is given if the instance returns in a group, and is stored with the volumes that it
+        leaves.
         """
         ledger, target = self._ledger, former.id
         volume_id, is_snapshot, snapshot = target.partition("@")
         volume = record_of(ledger, volume_id, now)
         name = volume.pod
 
-        # `left` says which one-off tasks and hooks have already run on the data.
+        # 1. Find the volumes that the instance gets, and the first-time work that is done on them.
         left = volume.left
         if left is not None and left.done is None and not volume.used:
-            left = replace(
-                left, done={}, hook=CREATE_HOOK
-            )  # the volume was found empty, so none has
+            # No task has written to the volume, so all first-time work must still run.
+            left = replace(left, done={}, hook=CREATE_HOOK)
         returning = volumes_returning_with(ledger.replicas, volume, snapshot)
         warnings = _warnings(ledger, volume, snapshot)
         if is_snapshot:
@@ -175,19 +186,23 @@ class ReplicatedVolumeKeeper:
                 _copy_of(ledger, source, snapshot, self._new_id(), now) for source in returning
             ]
 
+        # 2. Find the present volumes that they displace, which may be replicated or local.
         new_ids = [new.id for new in returning]
         displaced = [volume_at(ledger, new.pod, new.path) for new in returning]
         displaced_ids = [old.id for old in displaced if old is not None]
         local_ids = _local_volume_ids(ledger, name)
         if not displaced_ids and not local_ids:
             _correct_last_retirement(ledger, name, target, now)
+        # 3. Store the instance with its new volumes, which are no longer retired.
         why = reason or Cause(CauseCode.VOLUME_RESTORED, f"{name} left it for {target}", new_ids[0])
         _put_instance_on(ledger, name, new_ids, displaced_ids, left, why, self._new_id, now)
         for new in returning:
             ledger.replicated.put(replace(new, left=None))
-            # Other volumes that were found for this path no longer compete for the instance.
+            # The scheduler may have found other images for this path that no record had. Retire
+            # them, so that the instance never switches to one of them.
             retire_found_volumes(ledger, new.pod, new.path)
 
+        # 4. Build the reply.
         if is_snapshot:
             sources = [f"{new.source.volume_id}@{snapshot}" for new in returning if new.source]
             reply = f"{name} starts on a copy of {', '.join(sources)}{warnings}"
@@ -272,13 +287,15 @@ def _work_done_so_far(ledger: Ledger, volume: ReplicatedVolume, now: float) -> V
 def _correct_last_retirement(ledger: Ledger, name: str, target: str, now: float) -> None:
     """Correct the reason of the instance's newest retired volumes.
 
-    That reason may say that the instance starts with empty volumes, which were never created.
+    If the instance left them in a replacement, their reason says that it starts with empty volumes.
+    But it returns to `target` before those were created.
     """
     retired = [
         (volume, volume.left)
         for volume in ledger.replicated.of_pod(name)
         if volume.left and not is_half_copy(volume)
     ]
+    # `at` is 0 for a volume that was retired just now.
     newest = max((left.at or now for _, left in retired), default=now)
     for volume, left in retired:
         if (left.at or now) == newest and left.reason.code in REPLACEMENT_CODES:
@@ -319,8 +336,10 @@ def _put_instance_on(
                 **ledger.configs.finished_tasks(previous),
                 **left.done,
             }
+        # If the instance has no hook pending, it has run its hook on the kept volume.
         left = replace(left, done=done, hook=left.hook if previous.pending_hook else None)
 
+    # If it has served, its record keeps the old address, which the other instances still know.
     peers_know_its_address = previous.deployed_config_id is not None or has_served(previous)
     changes_address = previous.reservation is not None and peers_know_its_address
     pod = Pod(
@@ -332,6 +351,7 @@ def _put_instance_on(
         else previous.address_before_move,
         replicated_volume_ids=(*kept_ids, *new_ids),
     )
+    # `for_start_on_data` marks all first-time work as done, except what `left` shows to be open.
     ledger.put_pod(for_start_on_data(ledger, pod, left), retire_reason=cause)
 
 

@@ -6,7 +6,8 @@ lost. This module has the checks that hold for both kinds of volume. A `Keeper` 
 for local volumes on agents, and one for replicated volumes in Ceph.
 
 Instances that left their data together, as in the restore of a backup, form a *group*. They also
-return together, because the others would overwrite the older data of a single one.
+return together. If one returned alone, the others would replicate their newer data over its older
+data.
 """
 
 from collections.abc import Callable, Collection, Container, Sequence
@@ -107,6 +108,7 @@ class RestoreVolumeHandler:
         """
         keeper, named = self._find(command.target, now)
         is_in_definition = self.ledger.position_if_wanted(named.pod) is not None
+        # `--force` returns only the named instance, even if it is in a group.
         returns_alone = command.force or not is_in_definition
         returning = [named] if returns_alone else self._with_group(keeper, named)
         for former in returning:
@@ -115,6 +117,7 @@ class RestoreVolumeHandler:
 
         # A group stops all at once, so the gate applies no `max-unavailable` to RESTORE_ALL.
         action = StopAction.RESTORE if len(returning) == 1 else StopAction.RESTORE_ALL
+        # With `--force`, or if the instance is down anyway, the gate skips some of its rules.
         always_skipped = FORCE_SKIPS if command.force or not may_run(self.ledger, named.pod) else ()
 
         def may_stop(skipped: Collection[StopRule]) -> None:

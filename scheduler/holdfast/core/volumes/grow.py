@@ -5,6 +5,9 @@ That size overrides a smaller one in svc.yml, also for instances that are replac
 
 A replicated volume (an image in Ceph) then grows while it is in use. A local volume needs Mesos'
 GROW_VOLUME, which works only on an offered volume, so its instance gets a pending restart.
+
+A request has an *owner*: one instance, or a pod type for all of its instances. An instance's own
+request wins over that of its type. `grows_in_use` is true for a replicated volume.
 """
 
 from dataclasses import replace
@@ -43,7 +46,8 @@ def grow(ledger: Ledger, named: NamedVolumes, size_mb: int, now: float) -> str:
     if volumes and not too_small:
         return cancel_pending_growth(ledger, named, size_mb, now)
 
-    # A request for one instance hides that for its pod type, so remove the superseded ones.
+    # An instance's own request would hide the new one for its pod type, so None removes it. Only a
+    # local volume keeps an own request that is at least as large.
     superseded = {
         size_key(name, path): None
         for name, volume in volumes.items()
@@ -51,7 +55,8 @@ def grow(ledger: Ledger, named: NamedVolumes, size_mb: int, now: float) -> str:
     }
     ledger.put_sizes({**superseded, size_key(named.owner, path): SizeRequest(size_mb, now)})
 
-    # A pod type that is being converted has both local and replicated volumes.
+    # Local volumes need a restart, and replicated ones do not. Both kinds can occur, while a pod
+    # type is being converted from one to the other.
     sentences = []
     restarting = [name for name, volume in too_small.items() if not volume.grows_in_use]
     if restarting:
@@ -115,7 +120,7 @@ def _explain_no_change(ledger: Ledger, named: NamedVolumes) -> str:
 
 def cancel_needless_resize_restart(ledger: Ledger, name: str) -> None:
     """Cancel the instance's pending restart for a resize, unless a volume still needs it."""
-    if activities(ledger, name, [Activity.RESIZE]):
+    if activities(ledger, name, [Activity.RESIZE]):  # such a restart is pending
         update_resize_restart(ledger, ledger.pods[name])
 
 
@@ -135,6 +140,7 @@ def update_resize_restart(ledger: Ledger, pod: Pod) -> None:
     another reason, needs no further one. The restart is stored, and not derived from the sizes, so
     that the instance restarts only once if Mesos fails to change the size.
     """
+    # OWED_RESTART is a pending restart because an instance that this one depends on was replaced.
     if not activities(ledger, pod.name, [Activity.OWED_RESTART]):
         is_down = all(task.dead for task in pod.tasks)
         pod = replace(pod, pending_restart=None if is_down else _resize_cause(ledger, pod))

@@ -16,6 +16,7 @@ def require_within_disk_limit(ledger: Ledger, named: NamedVolumes, size_mb: int)
     """
     if ledger.guardrails.limits.disk_mb is None:
         return
+    # A function that gives a volume's present or requested size, by instance name and path.
     present_mb = taken_disk(ledger)
 
     def grown_mb(name: str, path: str) -> int:

@@ -3,7 +3,7 @@
 The operator names a volume's id, an instance such as `db-0`, or a pod type such as `db`. A volume
 is *local* (a persistent volume on an agent), which is resized during a restart of its instance, or
 *replicated* (an image in Ceph), which grows in use. While a pod type is being converted from one
-kind to the other, its instances have both.
+kind to the other, its instances have both. `grows_in_use` is true for a replicated volume.
 """
 
 from collections.abc import Iterator, Mapping
@@ -35,6 +35,7 @@ def find_volumes(ledger: Ledger, target: str, path: str) -> NamedVolumes:
     `target` is the id of a volume, an instance or a pod type. `path` may be empty if the pod has
     only one volume.
     """
+    # Find the owner. The id of a volume stands for its instance and its path.
     candidates = list(resizable_volumes(ledger, target))
     owner = target
     if candidates:
@@ -44,6 +45,7 @@ def find_volumes(ledger: Ledger, target: str, path: str) -> NamedVolumes:
     else:
         _require_instance_or_type(ledger, target)
 
+    # Find the path. The operator may also name a volume by where it is mounted in the image.
     specs = volume_specs_by_path(ledger, owner)
     if pod_spec := _pod_spec_of(ledger, owner):
         path = pod_spec.volume_named(path)
@@ -51,6 +53,8 @@ def find_volumes(ledger: Ledger, target: str, path: str) -> NamedVolumes:
     path = _choose_path(owner, path, specs.keys() | replicated_paths)
     volumes = {name: volume for name, volume in candidates if volume.path == path}
 
+    # A volume that takes a whole MOUNT disk has a fixed size, so it is refused. So is a volume for
+    # which svc.yml asks for such a disk, unless all existing volumes are replicated.
     all_grow_in_use = bool(volumes) and all(volume.grows_in_use for volume in volumes.values())
     asks_for_mount_disk = path in specs and specs[path].kind is VolumeKind.MOUNT
     has_mount_disk = not all(volume.can_grow for volume in volumes.values())

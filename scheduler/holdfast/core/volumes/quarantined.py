@@ -14,7 +14,7 @@ class Quarantined:
     """One quarantined persistent volume or reservation, as an offer has shown it."""
 
     id: str
-    """The persistence id of a volume. Without a volume, the reservation's resource id."""
+    """The persistence id of a volume. For another resource it is RESOURCE_ID/KIND@AGENT_ID."""
     kind: str
     """What it is: "volume", or the name of a reserved resource."""
     size: float
@@ -28,6 +28,6 @@ class Quarantined:
     principal: str | None = None
     """The Mesos principal that has reserved it."""
     owner: str | None = None
-    """The service or framework that its labels name. None if this service has made it."""
+    """The framework id in its labels, or "unlabelled". None if this service has made it."""
     ip: str = ""
     """The address of the agent."""

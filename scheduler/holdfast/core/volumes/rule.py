@@ -5,7 +5,10 @@ Executors measure the use of their volumes once a minute. With `approve: true` t
 proposes the new size to the operator.
 
 A rule stores a *requested size*, as `holdfast volumes grow` does. A replicated volume (an image in
-Ceph) then grows in use, and a local volume at the next restart of its instance.
+Ceph) then grows in use. For a local volume, a restart of its instance is scheduled.
+
+The same periodic check has a second job during an update of svc.yml that enlarges volumes. If an
+instance keeps failing and the update cannot reach it, it gets its new sizes early.
 """
 
 from collections.abc import Callable, Iterator
@@ -152,7 +155,9 @@ class GrowthRules:
     ) -> float:
         """Return how much of a volume with its own file system is not free, or 0 if unknown.
 
-        This includes the space that the file system needs for itself.
+        This includes the space that the file system needs for itself. `measurement.disk` is the
+        size of the file system, which is smaller than the volume by its metadata. That difference
+        counts as used, but only up to the usual overhead: a file system may not have grown yet.
         """
         last_request = size_request_for(self._ledger.sizes, pod.name, volume.path)
         may_be_outdated = last_request and now - last_request.at < FILE_SYSTEM_LAG_SECONDS
@@ -188,6 +193,7 @@ def next_size(rule: GrowthRule, size_mb: float, used_mb: float) -> int | None:
 
 def _has_failed_for_full_volume(pod: Pod, volume: AnyVolume) -> bool:
     """Return whether the instance has a present failure whose cause is that this volume is full."""
+    # `cause` is the instance's latest failure. It is `over` if the task has recovered since.
     cause = instance_cause(pod)
     return (
         cause is not None

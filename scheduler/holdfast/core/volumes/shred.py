@@ -41,6 +41,7 @@ def shred_volume(
     `quarantined` has the volumes that no record explains, and `owner` is the value of `--owner`,
     which the operator must give for such a volume of another service.
     """
+    # 1. Check that the key is this service's own, and that the volume is not in use.
     key = ledger.keys.known.get(volume_id)
     # A key that is derived from an operator's `secret` is not the scheduler's to destroy.
     if key is None or key.service != ledger.service.name or key.secret:
@@ -49,19 +50,21 @@ def shred_volume(
 
     # A volume that was made from a snapshot has a copy of its origin's key. All copies must go.
     volume_ids = [volume_id, *shredding.other_ids_to_shred(ledger, volume_id)]
+    # 2. Mark the volume itself for destruction, unless an earlier try has shredded the key, or
+    # `volumes forget` has given the volume up.
     if not key.shredded and not shredding.was_forgotten(ledger, volume_id):
         _mark_for_destruction(ledger, volume_id, owner, quarantined, now)
+    # 3. Ask the engine to drop the keys from ZooKeeper. A later try finds them `shredded`.
     keys = [ledger.keys.known[id_] for id_ in volume_ids]
     if not all(key.shredded for key in keys):
         ledger.key_effects += [DropKey(id_, shred=True) for id_ in volume_ids]
         return None
 
+    # 4. Reply once the copies in the further places are gone too.
     _require_gone_from_all_places(ledger, volume_id, keys)
     places = " and ".join(("ZooKeeper", *ledger.keys.places))
     reply = f"the key of volume {volume_id} is destroyed in {places}. {REMAINING_COPIES}"
-    if (
-        volume_id in ledger.destroy_intents
-    ):  # the volume itself is marked for destruction, and still exists
+    if volume_id in ledger.destroy_intents:  # the volume itself still exists
         reply += (
             ". The volume is destroyed when its agent offers it. If that never comes back, type"
             f" `holdfast volumes forget {volume_id}`"
@@ -77,14 +80,16 @@ def _mark_for_destruction(
     now: float,
 ) -> None:
     """Do what `volumes destroy` does, which also refuses a volume that is in use."""
-    # `destroy_volume` could give up all volumes of a move's target, and not only this one.
+    # A move copies an instance's data into new volumes, its target. `destroy_volume` could give up
+    # all volumes of that target, and not only this one, so refuse here.
     if move := move_copying_to(ledger, volume_id):
         raise Conflict(
             f"volume {volume_id} is the target of a move of {move.pod}. Nothing was changed."
             f" Its key is destroyed with the half copy: `holdfast pod move {move.pod} --cancel`"
         )
     if is_replicated(ledger, volume_id):
-        # Ignore `--owner`: another framework that has taken this Ceph image over needs the key.
+        # Without `--owner`, a Ceph image that another framework has taken over is refused. That is
+        # intended, because that framework still needs the key.
         owner = None
     try:
         destroy_volume(ledger, volume_id, owner, quarantined, now)

@@ -64,7 +64,9 @@ def shrink_volumes(ledger: Ledger, target: str, path: str, size_mb: int, now: fl
         if why := _why_data_does_not_fit(ledger, volume, size_mb):
             raise Conflict(f"volume {path} of {name} {why}. Nothing was changed")
 
-    # Replace all earlier requests for these volumes; None removes one.
+    # Replace all earlier requests for these volumes; None removes one. The request of the `owner`
+    # (the named instance or pod type) sets the size. Each volume that is too large also gets its
+    # own request with `shrinks`, which stays set until it has shrunk.
     sizes: dict[str, SizeRequest | None] = {size_key(name, path): None for name in volumes}
     sizes[size_key(owner, path)] = SizeRequest(size_mb, now)
     for name in too_large:
@@ -108,6 +110,7 @@ class Shrinking:
                     shrink_operations.append(operations.shrink_volume(disk.raw, surplus_mb))
                     continue
                 log_lines.append(f"volume {volume.path} of {pod.name} {why_not}")
+            # The volume has its new size, or keeps the old one. Either way the request ends.
             self._ledger.put_sizes({key: replace(requested, shrinks=False)})
         if not shrink_operations:
             self._first_attempt.pop(pod.name, None)
