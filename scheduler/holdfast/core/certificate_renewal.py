@@ -6,10 +6,14 @@ restarted only under these conditions:
 
 - All instances of the service are deployed, and each task of the instance is ready or finished.
 - No other operation, such as a move of its data, is in the way.
-- The *gate* allows the stop. The gate applies `max-unavailable` and the service's own disruption
-  check. It also makes a leader, such as a database's primary, restart after its followers.
+- The *gate*, which decides on every planned stop, allows it. The gate applies `max-unavailable` and
+  the *disruption check*: a command or URL in svc.yml that says whether tasks may stop now. It also
+  makes a leader, such as a database's primary, restart after its followers.
 
-Each check restarts at most one instance. `check_rotation` belongs to `holdfast authority rotate`.
+Every few seconds, at most one instance is restarted. The *ledger* has the service's records.
+
+The *signer* is the certificate authority. `holdfast authority rotate` replaces it in three steps:
+trust the new one, sign with it, drop the old one. `check_rotation` says whether the next is safe.
 """
 
 from datetime import UTC, datetime
@@ -76,12 +80,19 @@ class CertificateRenewal:
         updates have arrived. The next check then runs as soon as the echo is there."""
         self._logged_obstacles: dict[str, str] = {}
         """By instance, the operation that its renewal waited for at the last check, or ""."""
-        announce(ledger, Activity.RENEWAL, {})  # clears the pending renewals of the previous core
+        # An update of svc.yml creates this object anew. Withdraw its predecessor's renewals.
+        announce(ledger, Activity.RENEWAL, {})
 
     def step(self, now: float) -> None:
-        """Restart one instance, if one needs new certificates and may stop now."""
+        """Restart one instance, if one needs new certificates and may stop now.
+
+        1. Find the instances that need new certificates, and how urgently.
+        2. Leave out those that are not up, or that are busy with another operation.
+        3. Restart the first remaining instance that the gate lets stop.
+        """
         ledger = self._ledger
         renew_before = self._renew_before
+        # `shortage` says what the scheduler can deliver to tasks. No signer means no certificates.
         signer = self._gate.shortage.signer
         if renew_before is None or signer is None or now < self._next_check_at:
             return
@@ -95,13 +106,14 @@ class CertificateRenewal:
         # Make the pending renewals visible to other operations on the same instances.
         announce(ledger, Activity.RENEWAL, dict.fromkeys(reasons, _PENDING_RENEWAL))
 
-        # After half of the time a renewal is urgent, and waits for fewer other operations.
+        # In the second half of `renew_before`, a renewal is urgent: it waits for fewer operations.
         urgency: dict[str, Activity] = {}
         for name in reasons:
             is_urgent = _expires_within(ledger.pods[name], renew_before / 2, now)
             urgency[name] = Activity.URGENT_RENEWAL if is_urgent else Activity.RENEWAL
 
-        # Switchovers and drills are ignored here, because the gate checks for them.
+        # By instance, the operation that is in the way, or "". Those that the gate checks later
+        # anyway, such as a change of the leader, are ignored here.
         obstacles = {
             name: why_blocked(ledger, urgency[name], name, ignored=CHECKED_BY_GATE)
             for name in reasons
@@ -114,12 +126,14 @@ class CertificateRenewal:
     def _renewal_reasons(self, signer: Signer, renew_before: float, now: float) -> dict[str, str]:
         """Return, by instance, why each instance needs new certificates.
 
-        If a leader is due, its followers count as due a day earlier than usual. Otherwise the
-        leader would hand over to a follower that is due minutes later, and must hand over again.
+        A leader hands its lead to a follower before it restarts. If that follower became due
+        minutes later, the lead would move twice. So while a leader is due, its followers count as
+        due a day earlier than usual, and restart first.
         """
         pods = self._ledger.pods
         types_with_due_leader = set()
-        for leader_name in self._gate.leaders.current_roles.stop_weights:
+        possible_leader_names = self._gate.leaders.current_roles.stop_weights
+        for leader_name in possible_leader_names:
             leader = pods.get(leader_name)
             if leader is not None and renewal_reason(leader, signer, renew_before, now):
                 types_with_due_leader.add(leader.type)
@@ -152,7 +166,7 @@ class CertificateRenewal:
         now: float,
     ) -> None:
         """Restart the first of the instances that the gate lets stop. Leaders are tried last."""
-        # Only the instances that lead, or may lead, have a weight.
+        # A higher weight stops later. Only the instances that lead, or may lead, have one.
         leader_weights = self._gate.leaders.current_roles.stop_weights
         for name in sorted(candidates, key=lambda name: leader_weights.get(name, 0)):
             pod = self._ledger.pods[name]
@@ -164,19 +178,19 @@ class CertificateRenewal:
                 _RESTART_CAUSE,
                 activity=urgency[name],
             )
-            # A leader waits for its followers, unless its renewal is urgent. A follower that
-            # cannot be restarted must not let the leader's certificate expire.
+            # The gate makes a leader wait for the instances in `due_to_stop`. An urgent renewal
+            # lists none: a follower that is stuck must not let the leader's certificate expire.
             if name in leader_weights and urgency[name] is not Activity.URGENT_RENEWAL:
                 request.due_to_stop = [other for other in candidates if type_of(other) == pod.type]
 
             denial = self._gate.check_stop(request, now)
             if denial is None:
                 restart_pod(self._ledger, name, _RESTART_CAUSE)
-                self._gate.disruption_checks.on_stop(
-                    name
-                )  # the disruption check must be asked anew next time
+                # Earlier answers of the disruption check must not count for the next stop.
+                self._gate.disruption_checks.on_stop(name)
                 self._outbox.log(f"{name} is being restarted on its volumes: {reasons[name]}")
                 return
+            # Only the master's confirmation is missing. Try again as soon as it has arrived.
             if denial.rule is StopRule.ECHO:
                 self._next_check_at = now
                 self._awaits_echo = True
@@ -185,7 +199,7 @@ class CertificateRenewal:
 
 def renewal_reason(pod: Pod, signer: Signer, renew_before: float, now: float) -> str:
     """Return why the instance needs new certificates, or "" if it does not."""
-    # A new certificate cannot outlive the authority that signs it.
+    # `ends` is an expiry time. A new certificate cannot outlive the authority that signs it.
     new_expiry = min(now + VALIDITY_SECONDS, signer.ends)
     for task in pod.tasks:
         certificate = task.certificates
@@ -193,6 +207,7 @@ def renewal_reason(pod: Pod, signer: Signer, renew_before: float, now: float) ->
             continue
         if certificate.signer != signer.id:
             return f"another authority signed the certificate of {task.name}"
+        # It expires later than a certificate made today would, so it was dated in the future.
         if certificate.ends > now + VALIDITY_SECONDS + MIN_GAIN_SECONDS:
             return f"the certificate of {task.name} was made while a clock was ahead"
         expires_soon = certificate.ends - now < renew_before
@@ -212,6 +227,7 @@ def _expires_within(pod: Pod, seconds: float, now: float) -> bool:
 
 def _is_up(pod: Pod) -> bool:
     """Return whether each task of the instance is ready, or has ended after reaching its goal."""
+    # `goal_reached_under` is the config id under which the task reached its goal, or None.
     return all(task.running or (task.dead and task.goal_reached_under) for task in pod.tasks)
 
 

@@ -3,6 +3,7 @@
 The core does no input or output and reads no clock. The engine, its caller, stores all records of a
 step in ZooKeeper before it sends any call of that step to Mesos. The *ledger* holds these records
 in memory. The decisions are made by the components in `parts.py`, which this module calls in order.
+They put their calls and log lines into the *outbox*, which the core empties after each step.
 
 A step has four stages:
 
@@ -88,7 +89,7 @@ class Core:
         self._session = MesosSession()
         self._event_handlers = EventHandlers(self._parts, self._session)
         self.drill_access = self._parts.drill_access
-        """The interface through which failure drills stop instances and give commands."""
+        """The interface for drills, which cause a failure on purpose to test the service."""
         self._deferred_commands: list[Command] = []
         """The commands without a reply. Each step tries them again."""
         self._update_is_failing = False
@@ -128,6 +129,7 @@ class Core:
         else:
             self._run_service(now)
 
+        # Only a core that has processed all changes shows its own state, and ends reconciling.
         if not self._is_catching_up:
             self._previous_core_view = None
             self._has_caught_up_once = True
@@ -158,6 +160,7 @@ class Core:
             if self._previous_core_view is not None:
                 view = with_problems_of(view, self._previous_core_view)
             elif not self._has_caught_up_once:
+                # There is no previous core. Derive the down instances directly from the records.
                 view = replace(
                     view, maintenance=replace(view.maintenance, down=DownOnRecord(self.ledger))
                 )
@@ -233,7 +236,7 @@ class Core:
                 self._parts.outbox.send(self._parts.commands.refuse(command, reason))
 
     def forget_remaining_hosts(self, now: float) -> list[str]:
-        """Forget the reservations that an uninstall still waits for. The next step stores that.
+        """Give up the reservations that an uninstall still waits for. The next step stores that.
 
         Return a message for each forgotten host, which says what stays on the host.
         """
@@ -256,18 +259,22 @@ class Core:
     def _learn(self, new_events: Iterable[ev.Event], now: float) -> None:
         """Apply the events to the records, and then carry out the commands among them.
 
-        Commands come last, so that they are checked against the newest state.
+        Commands come last, so that they are checked against the newest state. Then the held offers
+        are read for what they prove about tasks and volumes.
         """
         parts = self._parts
         work_queue = parts.coordinator.queue
+        # First mark the step for the components that judge whether the task states are current.
         parts.readiness.step(now)
         parts.freshness.begin_step()
         if parts.uninstall.begun or not (self._is_catching_up or work_queue.has_undecided):
-            # The offers of a large cluster are used in groups. Take the next group.
+            # The offers of a large cluster are too many for one step, so they are used in groups.
+            # If the current group is used up, take the next one for the instances that wait.
             parts.offers.advance_to_next_group(parts.coordinator.requirements.values())
 
         events = [*self._deferred_commands, *new_events]
         self._deferred_commands = []
+        # The events use up a part of this step's slice.
         work_queue.begin_step(sum(map(_estimated_work, events)))
         for event in events:
             if not isinstance(event, Command):
@@ -275,7 +282,7 @@ class Core:
         parts.freshness.on_events_processed(now)
 
         if not parts.uninstall.begun:
-            # Commands must see how far backups and triggered plans are after these events.
+            # Commands must see how far backups, and plans that start by themselves, are by now.
             self._update_backup_runs(now)
             parts.backup_checks.step(now)
             parts.trigger_runner.observe(now)
@@ -301,15 +308,20 @@ class Core:
             return
         effects = parts.commands.carry_out(command, now)
         parts.outbox.send(*effects)
+        # No effect means no reply yet: the command waits for something.
         if not effects:
             self._deferred_commands.append(command)
 
     def _update_backup_runs(self, now: float) -> None:
         """Record the progress of running backups; while catching up, only a slice of it."""
+        # A *try* is one attempt of one instance to make its backup.
         self._parts.backup_schedule.update_tries(now, all_changes=not self._is_catching_up)
 
     def _update_duplicates(self, now: float) -> None:
-        """Update the duplicates: reservations that another host than the recorded one offers."""
+        """Forget the duplicates that are resolved, and log the new ones.
+
+        A *duplicate* is a reservation that a second host offers, such as a cloned machine.
+        """
         parts = self._parts
         has_forgotten_some = parts.duplicates.forget_resolved(now)
         if has_forgotten_some:
@@ -323,6 +335,7 @@ class Core:
         """Decide, match offers and follow up, for a service that is not being uninstalled."""
         parts = self._parts
         all_decided = self._decide(now)
+        # Keep the offers for a later step. Only record backups, and repeat kills.
         if not all_decided:
             self.has_unfinished_work = True
             self._update_backup_runs(now)
@@ -333,17 +346,21 @@ class Core:
             parts.recovery.unfinished or parts.coordinator.queue.needs_another_step
         )
 
-        # Shortly before a failover is due, offers are collected and kept for its launch.
+        # A *failover* starts a failed instance on another agent, with its volumes in Ceph. Shortly
+        # before one is due, offers are collected and kept, so that its launch is immediate.
         countdown = parts.failover_countdown
         failover_agent_ids = countdown.update(parts.offers.current_group(), now)
         if countdown.keeps_offers:
-            # Called for its side effect: it requests the master's confirmation early.
+            # Called for its side effect: it asks the master early to confirm that all status
+            # updates have arrived.
             parts.freshness.is_confirmed_by_echo(now)
 
+        # A *requirement* has the tasks of one instance that start as soon as an offer fits.
         requirements = parts.coordinator.requirements.values()
         if self._may_use_offers(requirements, now):
-            # The agents of moves are a generator. It is read after the offers were used, because
-            # a move may have a new target by then.
+            # These agents' offers are needed again soon: to give an instance its former volumes
+            # back, to move an instance's data, or for a failover. `chain` is lazy on purpose: a
+            # move may choose its agent from these very offers.
             awaited_agent_ids = chain(
                 parts.retired_local_volumes.awaited_agents(),
                 parts.move_offers.awaited_agents(),
@@ -362,7 +379,7 @@ class Core:
         parts.uninstall.on_offers(parts.offers.current_group(), now)
         self._match_offers((), parts.uninstall.awaited_agent_ids(), now)
         self._follow_up(parts.uninstall.offer_needs(), now)
-        # Reservations that no record explains are not released. The uninstall reports them.
+        # Reservations that no record explains are *quarantined*: kept, and only reported.
         unexplained = parts.duplicates.as_quarantined() | parts.evaluator.unexpected.quarantined
         parts.outbox.send(*parts.uninstall.step(unexplained, now))
 
@@ -373,6 +390,12 @@ class Core:
 
         Each action may change records, and the following decisions must know these changes. So the
         core catches up between the actions, and stops when the slice of this step is used up.
+
+        1. Advance the long operations, such as backups.
+        2. Recover the failed instances.
+        3. Start the plans whose `triggers` in svc.yml are due.
+        4. Take the next action of each plan.
+        5. Answer the inverse offers, unless the recorded task states may be outdated.
         """
         parts = self._parts
         if self._is_catching_up and not self._catch_up(now):
@@ -395,7 +418,8 @@ class Core:
         # Each plan takes its next action: it stops an instance, or requires an offer, or waits.
         for name, result in parts.coordinator.next_actions(now).items():
             parts.instance_waits.record_decision(name, result, now)
-        # If a server has just been stopped for a backup, store the deadline with the stop.
+        # A plan may just have stopped a server for a backup. Store that backup's deadline now, in
+        # the same transaction as the stop.
         parts.backup_schedule.update_tries(now)
 
         status_is_outdated = parts.freshness.is_stale(now)
@@ -409,7 +433,8 @@ class Core:
         This updates the status of the plans' steps, and the set of instances that count as down.
         """
         parts = self._parts
-        # Instances count as down on agents in maintenance, and on agents without any status.
+        # Instances count as down on *serviced* agents, which are in maintenance, and on *silent*
+        # agents, for whose tasks the master does not answer a reconciliation.
         unavailable_agent_ids = (
             parts.inverse_offers.update_serviced_agents(now) | parts.unreachable_agents.silent_ids
         )
@@ -423,7 +448,11 @@ class Core:
         return not self._is_catching_up
 
     def _advance_operations(self, now: float) -> None:
-        """Advance the long operations: switchovers, renewals, growth, adoption, moves, backups."""
+        """Advance the operations that take many steps.
+
+        In order: changes of a leader, certificate renewals, the growth of volumes, the takeover
+        from dcos-commons or Marathon (*adoption*), moves of data to other agents, and backups.
+        """
         parts = self._parts
         session = self._session
         parts.gate.leaders.step(parts.gate.is_reconciled, now)
@@ -431,7 +460,9 @@ class Core:
             parts.certificate_renewal.step(now)
             parts.volume_growth.step(now)
             parts.adoption_runner.step(parts.offers.current_group(), now)
-        give_way_to_restores(self.ledger, now)  # ends backups that could prune a needed backup
+        # A backup run prunes old backups. End the runs that could prune one that is being restored.
+        give_way_to_restores(self.ledger, now)
+        # If an agent could not attach a volume in Ceph, the instance needs a new offer.
         an_attach_has_failed = parts.storage.handle_attach_failures(now)
         if an_attach_has_failed:
             parts.offer_demand.request_all_offers(now)
@@ -441,8 +472,8 @@ class Core:
     def _recover_failed_instances(self, now: float) -> bool:
         """Replace or fail over the failed instances that are due. Return whether there were any."""
         parts = self._parts
-        # While events of Mesos wait unread, one of them may say that the instance is back. None
-        # makes recovery replace nothing.
+        # While events of Mesos wait unread, one of them may say that the instance is back. So
+        # recovery then gets None as the time of the subscription, and replaces nothing.
         has_unread_events = parts.freshness.backlog_since is not None
         listening_since = None if has_unread_events else self._session.subscribed_at
         # Recovery takes smaller slices while other instances wait for their decision.
@@ -454,6 +485,7 @@ class Core:
     def _log_update_failure(self) -> None:
         """Log when an update stops because it makes an instance fail, and when it continues."""
         parts = self._parts
+        # The *gate* decides whether an instance may stop, so it knows which instances are failing.
         failure = min(parts.gate.update_failures.values(), default=None)
         if failure and not self._update_is_failing:
             parts.outbox.log(describe_stopped_update(failure), warning=True)
@@ -477,13 +509,16 @@ class Core:
     def _may_use_offers(self, requirements: Iterable[Requirement], now: float) -> bool:
         """Return whether this step may use the offers. If not, the core keeps them."""
         parts = self._parts
-        # A new scheduler first waits until Mesos has shown the tasks and volumes that outdated
-        # records may lack. A task that joins a running executor need not wait for the volumes.
+        # The records may be outdated, as after a restore of ZooKeeper. So a new scheduler first
+        # searches Mesos for *unrecorded* tasks and volumes. A task that joins a running executor
+        # waits only for the search for tasks.
         joins_executor = (requirement.joins_executor for requirement in requirements)
         if not self.ledger.observed.unrecorded.may_start(joins_executor, now):
             return False
         if parts.failover_countdown.keeps_offers:
             return False
+        # Reservations of old releases may need a new label, or dcos-commons could destroy them. The
+        # offers are kept until the master has changed the labels.
         return not parts.relabelling.relabel_and_hold_offers(now)
 
     def _match_offers(
@@ -506,6 +541,7 @@ class Core:
             self.ledger.moves
         ) and self.ledger.observed.unrecorded.is_search_complete(now)
         use_for_moves = parts.move_offers.use_offers if may_serve_moves else None
+        # The work that this step has done so far counts against the slice for launches.
         parts.evaluator.other_work = parts.coordinator.queue.work
         evaluation = parts.evaluator.use_offers(
             offers,
@@ -551,12 +587,14 @@ class Core:
         instances_wait = parts.offer_demand.has_waiting_instances
         needs = self._collect_needs(extra_needs, instances_wait, now)
 
-        # Failovers, and moves of replicated volumes, take seconds. They may revive more often.
+        # Revives are rate-limited, but an urgent need may revive more often. Failovers are urgent,
+        # and so are moves of volumes in Ceph, because both should take only seconds.
         is_urgent_by_need = dict.fromkeys(needs, False)
         is_urgent_by_need |= dict.fromkeys(parts.failover_countdown.needs, True)
         is_urgent_by_need |= dict.fromkeys(
             parts.move_offers.offer_needs(now), self._is_moving_replicated_volumes()
         )
+        # Reservations that instances have left, volumes to destroy, and duplicates need cleanup.
         has_leftovers = bool(ledger.retired or ledger.destroy_intents or parts.duplicates.by_id)
         any_instance_is_down = bool(parts.gate.down.names)
         parts.offer_demand.revive_or_suppress(
@@ -571,15 +609,20 @@ class Core:
         """Return `extra_needs` and the needs of the checks that learn something from offers."""
         parts = self._parts
         target_id = self.ledger.target_id
+        # An offer shows that an ended task's external volume is unmounted.
         needs = {*extra_needs, *parts.unmounts.offer_needs(parts.coordinator.waits_for_writers)}
+        # An offer shows whether an agent has the additional resources for an instance's update.
         needs |= {f"room for {name} as of {target_id}" for name in parts.headroom.waiting}
+        # An offer shows whether a silent agent's reservations are back, under another agent id.
         needs |= {
             f"who has what was on {agent_id}" for agent_id in parts.unreachable_agents.silent_ids
         }
+        # An offer that was declined may fit once its agent has said which features it supports.
         answer_count = parts.agent_inspections.answer_count
         if instances_wait and answer_count:
             needs.add(f"{answer_count} agents have answered what they support")
         needs.update(parts.duplicates.offer_needs(now))
+        # An offer shows whether a released reservation is really gone.
         if parts.evaluator.unexpected.needs_offers(now):
             needs.add("a second look at what is left behind")
         return needs

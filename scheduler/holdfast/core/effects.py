@@ -8,7 +8,8 @@ A *request* goes to anything other than the master's scheduler API: an agent, Ce
 It gets a response even if it fails. The response is an event in `events.py`, which repeats the
 request's `id`. A framework may host many services, and `service` names the one that has asked.
 
-The class names of the calls appear in log lines. An *instance* is one pod, such as `db-0`.
+The last effects here are for drills, for keys and certificates, and for operators (replies and log
+lines). The class names of the calls appear in log lines. An *instance* is one pod, such as `db-0`.
 """
 
 from collections.abc import Mapping
@@ -171,7 +172,10 @@ class InspectAgent:
 
 @dataclass(frozen=True, slots=True)
 class AskDisruption:
-    """A request to a service's own check whether tasks may stop. Response: `DisruptionAnswered`."""
+    """A request to the service's *disruption check*, which says whether tasks may stop now.
+
+    Response: `DisruptionAnswered`.
+    """
 
     id: str
     service: str
@@ -217,12 +221,15 @@ class AskStorage:
 
 @dataclass(frozen=True, slots=True)
 class Relabel:
-    """A request to change the labels of a reservation. Response: `RelabelAnswered`."""
+    """A request to give a reservation of an old release the current key of its id label.
+
+    Response: `RelabelAnswered`.
+    """
 
     id: str
     agent_id: str
     calls: tuple[dict[str, Any], ...]
-    """The calls that `operations.relabel` has built. They are sent to the master in this order."""
+    """Calls of the master's operator API. They are sent in this order."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -278,8 +285,8 @@ class ReadFetchError:
     failed_executor_id: str | None = None
     """The executor id of the failed launch, which may no longer be the latest launch."""
     ended_at: float | None = None
-    """None asks why the agent could not fetch the task's files. The time of the failure asks
-    instead why the executor ended before its task began."""
+    """Selects the question. If it is None: why could the agent not fetch the task's files? If it
+    is the time of the failure: why did the executor end before its task began?"""
 
 
 # -- drills, which cause a failure on purpose ---------------------------------------------------
@@ -342,8 +349,8 @@ class RotateAuthority:
     """The next of the three steps that replace the scheduler's own certificate authority."""
 
     signer: str
-    """The id of the authority's state that the core has seen. If the state is another one by now,
-    nothing is done."""
+    """The id that the authority had when the core checked the command. Each step changes that id.
+    If it has changed since, nothing is done, so that no step is taken twice."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,6 +6,9 @@ records in memory. Calls and log lines go into the *outbox*, which the core retu
 
 Several handlers request offers from all agents. An idle service suppresses offers, so it would
 otherwise never see the reservations or the free resources that the event has made relevant.
+
+`ledger.observed` is what only this process knows; it is never stored. Its `evidence` is what the
+executors have reported about their volumes and their health and readiness checks.
 """
 
 from dataclasses import replace
@@ -67,18 +70,23 @@ class EventHandlers:
             # Responses to the core's requests.
             case ev.AgentInspected():
                 parts.agent_inspections.on_agent_inspected(event, now)
+            # The master has changed the labels of an old reservation, or has refused to.
             case ev.RelabelAnswered():
                 parts.relabelling.on_relabel_response(event)
+            # The state of dcos-commons or Marathon, whose instances this service takes over.
             case ev.OldSchedulerSurveyed():
                 parts.adoption_runner.on_survey(event)
             case ev.QuotasReceived():
                 parts.quotas.on_quotas_received(event)
             case ev.FetchErrorRead():
                 parts.tasks.on_fetch_error_read(event)
+            # The service's own check has said whether tasks may stop. The *gate* decides on stops.
             case ev.DisruptionAnswered():
                 parts.gate.disruption_checks.on_answer(event, now)
+            # The shell command that changes the leader, such as a database's primary, has ended.
             case ev.SwitchoverEnded():
                 parts.gate.leaders.switchovers.on_command_ended(event, now)
+            # Ceph has responded.
             case ev.StorageAnswered():
                 parts.storage.on_response(event, now)
 
@@ -101,17 +109,20 @@ class EventHandlers:
                 # A duplicate is a reservation of the service on another host than the recorded one.
                 if parts.duplicates.has_duplicate_among(agents_by_resource_id):
                     parts.offer_demand.request_all_offers(now)
+            # The periodic check of the backup repositories has ended.
             case ev.RepositoriesChecked():
                 parts.outbox.send(*parts.repository_problems.on_repositories_checked(event, now))
                 parts.backup_schedule.on_backups_searched(event.newest_backups)
             case ev.PolicyRead(policy):
                 self._on_policy_read(policy, now)
+            # Events of Mesos waited unread in this period, so task states may have been outdated.
             case ev.Backlog(since, until):
                 parts.freshness.on_backlog(since, until, now)
                 parts.readiness.on_backlog(since, until)
             case ev.Tick():
                 pass
 
+            # The framework, which owns this core, handles these events itself.
             case DefineService() | ev.SchedulerStarted() | ev.FrameworkRemoved():
                 raise AssertionError("a core decides for one definition, not for the framework")
 
@@ -129,6 +140,8 @@ class EventHandlers:
         parts.readiness.on_subscribed(now)
         ledger.observed.evidence = ledger.observed.evidence.after_subscription(now)
 
+        # Offers end with their subscription, and so does all that was learned or sent with them.
+        # The release guard keeps an UNRESERVE or DESTROY from being sent twice.
         parts.offers.clear()
         parts.inverse_offers.on_disconnected()
         parts.failed_calls.clear()
@@ -143,6 +156,7 @@ class EventHandlers:
         parts.offer_demand.request_all_offers(now)
         parts.uninstall.on_subscribed(now)
         parts.outbox.log(f"subscribed to {event.master.url} as {event.framework_id}; reconciling")
+        # Warn of the keys in svc.yml that need a newer Mesos.
         for problem in keys_too_new(ledger.service, master_version):
             parts.outbox.log(f"svc.yml: {problem}", warning=True)
 
@@ -158,7 +172,8 @@ class EventHandlers:
         parts.tasks.on_disconnected()
         parts.freshness.on_disconnected()
         if observed.unrecorded.awaits_reconciliation:
-            # The first implicit reconciliation was not complete, and its answers may be lost.
+            # The search for tasks that the records lack ends with the master's answer about a
+            # made-up task, the *sentinel*. Answers may be lost now, so a new sentinel is needed.
             observed.unrecorded.renew_sentinel()
         observed.evidence = observed.evidence.after_disconnection()
         parts.offers.clear()
@@ -173,6 +188,7 @@ class EventHandlers:
         parts = self._parts
         parts.outbox.count("offers.received", len(offers))
         # Offers that have waited in the scheduler may lack resources that became free meanwhile.
+        # So they are held together with the earliest time at which they can have arrived.
         arrival_times = (now, parts.freshness.backlog_since, held_since)
         earliest_arrival = min(time for time in arrival_times if time is not None)
         # Hide reservations that the records place on another host, so that nothing starts on them.
@@ -184,7 +200,8 @@ class EventHandlers:
     def _on_status_update(self, status: TaskStatus, now: float) -> None:
         """Record the task's state, and what the update implies about its checks and its agent."""
         parts = self._parts
-        # The master's "I do not know this task" is not trusted while the launch may still arrive.
+        # An ACCEPT that has failed may still reach the master. Until that is ruled out, the
+        # master's "I do not know this task" is not trusted.
         is_trusted = parts.tasks.on_status_update(status, now)
         if is_trusted:
             update_evidence_from_status(self._ledger, status, now)
@@ -253,10 +270,11 @@ class EventHandlers:
             reconciler.repeat_round_soon(now)
 
     def _on_shortage_changed(self, shortage: Shortage, now: float) -> None:
-        """Record which secrets, keys and certificates the scheduler cannot deliver to tasks."""
+        """Record the *shortage*: the secrets, keys and certificates that tasks cannot get now."""
         parts = self._parts
         self._ledger.keys = shortage.keys
-        # The event lacks the runtimes. They are fixed when the core is created.
+        # A shortage also lists the runtimes that the scheduler serves to tasks for download. The
+        # event lacks that list, which never changes, so it is copied from the previous shortage.
         runtimes = parts.gate.shortage.runtimes
         service_shortage = shortage.of_service(self._ledger.service.name)
         parts.coordinator.set_shortage(replace(service_shortage, runtimes=runtimes))
@@ -268,6 +286,7 @@ class EventHandlers:
         ledger = self._ledger
         previous_policy = ledger.policy
         ledger.policy = policy
+        # `site` has the parsed rules of the file, which limit where data may be placed.
         if previous_policy.site != policy.site:
             ledger.observed.policy_changed = now
             for name in ledger.instance_names():

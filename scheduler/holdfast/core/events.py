@@ -150,7 +150,7 @@ class AgentInspected:
 
 @dataclass(frozen=True, slots=True)
 class DisruptionAnswered:
-    """The response to `AskDisruption`: whether the service's own check allows a stop."""
+    """The response to `AskDisruption`: whether svc.yml's `disruption-check` lets tasks stop."""
 
     id: str
     service: str
@@ -237,7 +237,7 @@ class FetchErrorRead:
     text: str
     """The error from the sandbox's output. "" if the agent does not provide it."""
     ended_at: float | None = None
-    """The `ended_at` of the request."""
+    """The `ended_at` of the request: when the executor ended, or None for a failed fetch."""
 
 
 # -- reports of executors -----------------------------------------------------------------------
@@ -306,7 +306,7 @@ class DrillNotificationAccepted:
 
 @dataclass(frozen=True, slots=True)
 class DrillSiteChanged:
-    """The means that the scheduler's process has for drills have changed, such as a standby."""
+    """The drills that this scheduler can run have changed, for example because a standby came."""
 
     site: DrillSite
 
@@ -363,7 +363,8 @@ class RepositoriesChecked:
     env_file_warnings: Mapping[str, str] = field(default_factory=dict)
     """A warning for each repository that works, but has a questionable `env-file`."""
     newest_backups: Mapping[BackupSubject, BackupSearchResult] = field(default_factory=dict)
-    """For each recorded last good backup, the newest backup that the repositories really have."""
+    """The records name the last good backup of each instance, but that one may have been deleted.
+    So this has, for each such record, the newest backup that the repositories really have."""
     disks: Mapping[str, tuple[int, int]] = field(default_factory=dict)
     """The (used, free) bytes on the disk of each repository that is a directory."""
 
@@ -373,7 +374,7 @@ class SchedulerStarted:
     """Another scheduler process for the service was started, and waits as a standby."""
 
     start: SchedulerStart
-    """Who was started, and with which svc.yml. A changed svc.yml may cause an update."""
+    """Which scheduler was started, and with which svc.yml. A changed file may cause an update."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -36,6 +36,7 @@ def task_info(view: View, pod: Pod, reservation: Reservation, task: Task) -> Jso
 
     The values of variables that seem secret, and of a plan's parameters, are hidden.
     """
+    # Use the version of svc.yml that the task was launched with, or else the current one.
     service = view.configs.get(task.config_id, view.service)
     pod_spec = service.pod(pod.type)
     task_spec = pod_spec.task(task.name)
@@ -50,6 +51,8 @@ def task_info(view: View, pod: Pod, reservation: Reservation, task: Task) -> Jso
     )
     reservation_at_launch = replace(reservation, ports=(*reservation.ports, *released_ports))
 
+    # Give the code of a real launch the same inputs again. `identity` is a hash of the pod's
+    # definition, and `peers` is the value of `_PEERS_VARIABLE`.
     launch = Launch(
         service=service,
         spec=pod_spec,
@@ -85,6 +88,7 @@ def _plan_parameters(view: View, task: Task) -> Mapping[str, str]:
 
     Only the latest run of a plan is recorded, so the result is empty after a later run.
     """
+    # A plan's *overrides* are its stored state, with the id and the parameters of its latest run.
     for overrides in view.plan_overrides.values():
         if task.plan_run == overrides.run_id:
             return overrides.parameters
@@ -123,6 +127,7 @@ def task_status(pod: Pod, task: Task) -> Json:
     }
     if pod.reservation:
         status["agent_id"] = {"value": pod.reservation.agent_id}
+    # `last_status` has the other fields of the task's last status update, as JSON text.
     status.update(json.loads(task.last_status or "{}"))
     return status
 

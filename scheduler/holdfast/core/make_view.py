@@ -7,7 +7,7 @@ A service may have thousands of pod instances, and most views are never read. So
 explanations, which cover all instances, are lazy: they are computed when a reader asks for them.
 
 The values come from the *ledger*, which has the service's records in memory, and from the core's
-components in `parts.py`. `view.py` explains each field.
+components in `parts.py`. Most of this module only copies them; `view.py` explains each field.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -42,6 +42,7 @@ def make_view(parts: CoreParts, session: MesosSession, now: float) -> View:
         return build_view(plans=(progress.plan(),), uninstall_blockers=progress.blockers())
 
     plans, explanations = _lazy_plans_and_explanations(parts, build_view, now)
+    # A *finding* is a problem of a backup or of its repository, or a remark on one.
     backup_findings = (
         *parts.backup_schedule.findings,
         *parts.repository_problems.findings(ledger.service),
@@ -155,6 +156,7 @@ def _maintenance_state(parts: CoreParts, now: float) -> MaintenanceState:
         cordons=dict(parts.ledger.cordons),
         inverse_offer_answers=dict(parts.inverse_offers.answers),
         down=gate.down.names,
+        # A *serviced* agent may go down for maintenance, or Mesos reports nothing about it.
         may_go_down=tuple(gate.down.on_serviced_agents()),
         down_since=gate.down.since,
         unready=gate.unready_instances(now),
@@ -167,12 +169,14 @@ def _maintenance_state(parts: CoreParts, now: float) -> MaintenanceState:
 def _mesos_link(parts: CoreParts, session: MesosSession, now: float) -> MesosLink:
     """Return how far the master has confirmed the recorded state of the tasks."""
     ledger = parts.ledger
+    # An agent is *silent* if the master does not answer the reconciliation of its tasks.
     silent_instances: set[str] = set()
     for agent_id in parts.unreachable_agents.silent_ids:
         silent_instances.update(ledger.index.instances_on_agent(agent_id))
     return MesosLink(
         changed_at=session.connection_changed_at or session.first_step_at or now,
         reconciling=session.reconciling,
+        # `unrecorded` is a new scheduler's search for tasks that its records lack.
         awaits_task_list=ledger.observed.unrecorded.awaits_reconciliation,
         awaits_master=parts.freshness.awaits_master,
         silent_instances=silent_instances,
@@ -232,7 +236,7 @@ def _disk_space_adviser(build_view: Callable[[], View]) -> Callable[[Mapping[str
             view.retired.values(),
             view.destroy_intents,
             refusals_by_host,
-            may_return=True,
+            may_return=True,  # also suggest to start the instance on its previous data
             last_copies=possible_last_copies,
         )
 

@@ -7,6 +7,9 @@ The *journal* is the stored list of past commands. It has the names of a command
 rename a field. An *instance* is one pod, such as `db-0`. Unless a class says otherwise, the field
 `target` is the name of an instance. A *replicated* volume is an image in Ceph. A *retired* volume
 was left by its instance, and is kept until an operator destroys it.
+
+A dangerous command needs a confirmation, in which the operator names the affected instances. The
+fields `stopped`, `empty`, `accept` and `only_copy` have these names.
 """
 
 import math
@@ -125,13 +128,13 @@ class RestartPod(Command):
 
     verb = CommandVerb.POD_RESTART
     stopped: tuple[str, ...] = ()
-    """The instances whose unreachable tasks no longer write to external volumes, as the operator
-    confirms."""
+    """The instances whose unreachable tasks have stopped, as the operator confirms. Without that,
+    an instance does not start while its old task may still write to an external volume."""
     force: bool = False
     """Whether to skip `max-unavailable` and most other checks before the stop."""
     accept: tuple[str, ...] = ()
-    """The instances that may continue with the data on their volumes, although the executor found
-    that data to be of another volume, or older than expected."""
+    """The instances that may start on the data that they have now. An executor otherwise refuses
+    a directory that holds another volume, or an older copy, as after a disk was restored."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,8 +167,8 @@ class MovePod(Command):
     """Whether an instance that is already on the host `to` moves to another disk there. It skips
     no other check."""
     storage: str = ""
-    """The storage class to which the move converts the volumes; it can also convert them to local
-    volumes. "" for no conversion."""
+    """Where the volumes are kept after the move: in a storage class of Ceph, or on the agent's own
+    disk. "" leaves their kind as it is."""
     agent: Offer | None = field(default=None, repr=False, compare=False)
     """What the master currently reports about the host `to`, if anything. The API fills it in."""
 
@@ -268,12 +271,13 @@ class RestorePod(Command):
     force: bool = False
     """Whether to skip most checks of the backup, and most checks before the stop."""
     all: str = ""
-    """The pod type, as the operator's confirmation that all its instances are restored together.
-    It is required if the instances have copies of each other's data. Otherwise ""."""
+    """A pod type, such as `db`, to restore all its instances together; "" for one instance. The
+    operator must give it if the instances have copies of each other's data."""
     time: str = ""
     """The point in time to restore to, as the operator has typed it. "" for the backup's time."""
     until: float = math.inf
-    """From when on the command is refused, by the core's clock, because the API stops waiting."""
+    """The deadline, when the API stops waiting for the reply. From then on the command is refused.
+    `inf` means no deadline."""
 
     @property
     def instance(self) -> str:
@@ -301,7 +305,7 @@ class VerifyBackup(Command):
     snapshot: str
     """The backup's id."""
     classes: tuple[str, ...] = ()
-    """The data classes that the backup is tagged with. The operator's policy may restrict them."""
+    """The backup's data classes: labels by which the operator's policy limits where data may go."""
 
     def journal_arguments(self) -> list[str]:
         return ["backup", "snapshot"]
@@ -332,7 +336,8 @@ class DeleteBackup(Command):
     instance: str = ""
     """The instance that has made the backup."""
     failure: str = ""
-    """Why the deletion has failed. The API sends a second command with it, only for the journal."""
+    """Empty at first. If the deletion fails, the API sends the command again with the reason here,
+    so that the journal shows the failure."""
     last: str = ""
     """The instance whose last good backup may be deleted, as the operator confirms."""
     found: BackupListing = field(default=BackupListing(), repr=False)
@@ -382,8 +387,8 @@ class RestoreVolume(Command):
 
     verb = CommandVerb.VOLUMES_RESTORE
     force: bool = False
-    """Whether to skip most checks before the stop. The instance then also returns alone, without
-    the other instances that left their volumes together with it."""
+    """Whether to skip most checks before the stop. Instances that left their volumes together
+    normally get them back together; with `force`, only this instance does."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -548,7 +553,7 @@ class RunDrill(Command):
 
 
 class StopDrill(Command):
-    """Undo the fault of the running drill. The drill still reads back its test writes."""
+    """Undo the fault of the running drill. The drill still checks that its test data survived."""
 
     verb = CommandVerb.DRILL_STOP
 
@@ -648,11 +653,11 @@ class DefineService:
     sources: Mapping[str, BackupSource] = NO_SOURCES
     """The backup that each instance of a new service begins with, by instance."""
     settings: PresentSettings | None = None
-    """The settings that `hosted` declares, with their values."""
+    """The variables that the svc.yml declares, with their values."""
     rollback: int | None = None
-    """For a rollback, the number of the revision from which the definition was taken."""
+    """For a rollback, the number of the earlier version in the service's history; else None."""
     adopts: bool = False
-    """Whether a new service starts no instances, because it will adopt existing ones."""
+    """Whether a new service starts no instances, because it will take over existing ones."""
 
 
 AnyCommand = Command | DefineService

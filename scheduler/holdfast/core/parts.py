@@ -5,7 +5,11 @@ and calls the components in each step. This module decides nothing itself.
 
 Nearly all components share two objects. The *ledger* has the service's records in memory, and knows
 which of them must be written to ZooKeeper. The *outbox* collects the calls and log lines of a step.
-An *instance* is one pod, such as `db-0`.
+An *instance* is one pod, such as `db-0`. The docstring of each attribute says what that component
+does, and the component's own module has the details.
+
+Two small classes have the rest of a core's state: `MesosSession` is its connection to Mesos, and
+`CoreMemory` is what the next core inherits after an update.
 """
 
 from collections.abc import Callable, Sequence
@@ -93,6 +97,8 @@ class CoreMemory:
 
     def __init__(self, ledger: Ledger, core_settings: CoreSettings, echo: Echo) -> None:
         reconciler = Reconciler(core_settings.reconciliation_seconds)
+        # `unrecorded` is the search for tasks that the records lack. `echo` asks the master to
+        # confirm that all its status updates have arrived.
         self.freshness = StatusFreshness(
             reconciler, ledger.observed.unrecorded, echo, ledger.service.name
         )
@@ -152,14 +158,17 @@ class CoreParts:
         self.readiness = Readiness(ledger)
         """Decides when a restarted task has been ready for long enough to count as available."""
 
+        # The gate, and its inputs. A *disruption check* is a command or URL in svc.yml that says
+        # whether tasks may stop now.
         disruption_checks = DisruptionChecks(ledger, outbox, launch_settings.domains, new_id)
         self.backup_checks = BackupChecks(ledger, outbox, new_id)
         """Checks on an agent whether a backup or restore would work, before anything stops."""
         self.agent_inspections = AgentInspections(ledger, outbox)
         """Asks agents which features they support, and remembers the responses."""
         self.headroom = Headroom(ledger, launch_settings.executor, self.agent_inspections)
-        """Checks that an agent has the free resources before an instance is stopped to grow."""
+        """Checks that the agent has room before an instance is stopped to get more resources."""
         why_recovery_is_paused = partial(why_recovery_waits, ledger)
+        # A *switchover* hands the lead, as of a database's primary, to another instance.
         switchovers = Switchovers(
             ledger, outbox, CurrentRoles(ledger), new_id, memory.switchover_progress
         )
@@ -175,6 +184,8 @@ class CoreParts:
             self.headroom.why_unsupported,
         )
         """The one place that decides whether an instance may be stopped on purpose."""
+        # The gate stops no task that could not start again. So it must know which runtimes the
+        # scheduler serves to tasks for download.
         if launch_settings.runtimes is not None:
             self.gate.shortage = Shortage(runtimes=frozenset(launch_settings.runtimes.digests))
         self.stopper = TaskStopper(ledger, outbox, new_id, self.gate)
@@ -209,7 +220,8 @@ class CoreParts:
         self.inverse_offers = InverseOffers(ledger, outbox, self.gate)
         """Accepts or declines the inverse offers of Mesos' maintenance schedule."""
         self.relabelling = Relabelling(ledger, outbox, self.offers, new_id)
-        """Gives old reservations the new key of their label."""
+        """Changes the id label of reservations from old releases, which dcos-commons could mistake
+        for its own and destroy."""
         self.quotas = QuotaPoller(outbox)
         """Asks the master for the quotas of roles while instances wait for offers."""
         self.evaluator = OfferEvaluator(
@@ -222,7 +234,8 @@ class CoreParts:
         self.recovery = RecoveryPolicy(
             ledger, outbox, self.gate, self.unreachable_agents, self.duplicates, new_id
         )
-        """Decides whether a failed instance waits, is replaced, or fails over to another agent."""
+        """Decides whether a failed instance waits, is replaced with empty volumes, or *fails over*:
+        starts on another agent with its volumes in Ceph."""
         self.failover_countdown = FailoverCountdown(ledger, self.recovery, self.agent_inspections)
         """Collects offers shortly before a failover is due, so that its launch is immediate."""
         self.move_offers = MoveOffers(
@@ -248,7 +261,8 @@ class CoreParts:
         self.retired_local_volumes = LocalVolumeKeeper(
             ledger, launch_settings.executor, new_id, self.offers.current_group, request_all_offers
         )
-        """Gives an instance a local volume back that it has left, for `volumes restore`."""
+        """Carries out `volumes restore` on agents. That command gives an instance a *retired*
+        volume back: one that it has left, as in a replacement."""
         self.certificate_renewal = CertificateRenewal(
             ledger, outbox, self.gate, core_settings.renew_before
         )
@@ -262,6 +276,8 @@ class CoreParts:
         )
         """Takes over the instances of dcos-commons or Marathon in place."""
 
+        # Only commands use these three: `volumes restore` in Ceph, the checks before the restore of
+        # a backup, and the commands on duplicated reservations.
         retired_replicated_volumes = ReplicatedVolumeKeeper(ledger, self.storage, new_id)
         restore_checks = RestoreChecker(ledger, launch_settings.executor, self.backup_checks)
         duplicate_commands = DuplicateCommands(
@@ -300,6 +316,6 @@ class CoreParts:
         self.trigger_runner = TriggerRunner(
             ledger, outbox, self.gate, self.coordinator.is_plan_complete
         )
-        """Starts the plans that have `triggers` in svc.yml."""
+        """Starts the plans that have `triggers` in svc.yml, such as a schedule."""
         self.repository_problems = RepositoryProblems()
         """Keeps the problems that the last check of the backup repositories has found."""

@@ -4,6 +4,9 @@ The core never sees the value of a secret. The scheduler's process checks the se
 certificate authority, and sends the core a `Shortage` whenever the result changes. The core then
 launches no task that would lack something. It also stops no task that could not start again.
 
+Two more things can be missing: a *runtime*, which is software that the scheduler serves to tasks
+for download, and a *tool folder*, which is a directory in a backup repository.
+
 A `Shortage` also carries related facts: which secrets have changed, and who signs certificates.
 Times are seconds since the epoch.
 """
@@ -84,7 +87,8 @@ class Signer:
     """The certificate authority that signs the TLS certificates of tasks."""
 
     id: str
-    """Identifies the authority together with all certificates that tasks are given to trust."""
+    """Identifies the authority together with all certificates that tasks are given to trust. So it
+    changes with each stage of a rotation."""
     ends: float
     """When the authority's own certificate expires."""
     stage: RotationStage | None = None
@@ -96,8 +100,8 @@ class Signer:
     def trusted_until(self) -> float:
         """When clients begin to refuse the chain.
 
-        The authority keeps signing after a higher certificate has expired, because Java accepts an
-        expired root.
+        That can be before `ends`, if a higher certificate expires first. The authority still signs
+        after that time, because some clients, such as Java's, accept an expired root.
         """
         if self.earlier_expiring_issuer is None:
             return self.ends
@@ -110,7 +114,8 @@ class Shortage:
     """Everything that launches would lack at the moment. By default nothing is lacking."""
 
     secrets: Mapping[PodSecrets, str] = field(default_factory=dict)
-    """The groups of secrets that cannot be delivered. Each reason continues "it waits ..."."""
+    """The groups of secrets that cannot be delivered, each with the reason. A reason is a phrase
+    that completes the sentence "it waits ..."."""
     certificates: str = ""
     """Why no certificate can be made. "" if certificates can be made."""
     signer: Signer | None = None
@@ -118,8 +123,9 @@ class Shortage:
     versions: Mapping[str, tuple[SecretVersion, ...]] = field(default_factory=dict)
     """The history of each secret that this scheduler has seen change, by the secret's path."""
     marks: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """For each secret whose change starts a plan, the marks of its current value, the latest last.
-    A mark is a token that stands for a value and reveals nothing about it, so it can be stored."""
+    """For each secret whose change starts a plan, the *marks* of its current value, the latest
+    last. A mark is a token that stands for a value and reveals nothing about it. So the core can
+    store a mark, and later notice a change because that mark is no longer listed here."""
     keys: Keys = field(default_factory=Keys)
     """The state of the keys of encrypted volumes."""
     runtimes: frozenset[str] = frozenset()

@@ -12,7 +12,11 @@ are not touched, only reported.
 If a host never offers the resources again, an operator can *forget* the host: its records are
 dropped, and its data stays on the machine. When no reservation is left, the record of the uninstall
 is marked as `deregistering`, and `framework/` removes the service. `uninstall_plan.py` shows the
-progress.
+progress as a plan, and uses the messages at the end of this module.
+
+Two kinds of volumes are not on an agent's disk. *Replicated* volumes are images in Ceph, and are
+destroyed, too. *External* volumes belong to a Docker or CSI driver. Their reservation is kept while
+a task may still write to them, because a second writer could destroy their data.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -81,8 +85,8 @@ class Uninstall:
         self.last_contact: dict[str, float] = {}
         """When the last offer or status update came from each host, by hostname."""
         self._released_at: dict[str, float] = {}
-        """When each retired reservation was last offered completely, and so was released. The key
-        is the id of the reservation's record."""
+        """When each retired reservation was last offered completely, by the id of its record. The
+        cleanup answers such an offer with UNRESERVE, so this is also the time of its release."""
         self._gone_agent_ids: set[str] = set()
         """The agents that an operator has marked as gone in Mesos."""
         self._polled_gone_at = _NEVER
@@ -122,17 +126,20 @@ class Uninstall:
         """Record that the task's agent is marked as gone, or that its host is alive."""
         if status.state is TaskState.GONE_BY_OPERATOR and status.agent_id is not None:
             self._gone_agent_ids.add(status.agent_id)
+        # The owner of a task is the id of the record that has the task, or None.
         retired = self._ledger.retired.get(self._ledger.owner_of(status.task_id) or "")
         # An update without a uuid comes from the master, and proves nothing about the host.
         if status.uuid and retired is not None:
             self.last_contact[retired.reservation.hostname] = now
 
     def on_offers(self, offers: Iterable[Offer], now: float) -> None:
-        """Record which hosts are alive, and which reservations this step releases completely."""
+        """Record which hosts are alive, and which reservations this step releases completely.
+
+        This sends nothing. It predicts what the cleanup does with the same offers.
+        """
         ledger = self._ledger
-        pool_by_key = group_into_pools(
-            offers
-        )  # a pool has the resources that one agent offers to one role
+        # A *pool* has the resources that one agent offers to one role.
+        pool_by_key = group_into_pools(offers)
         for pool in pool_by_key.values():
             self.last_contact[pool.hostname] = now
         for retired in ledger.retired.values():
@@ -140,11 +147,13 @@ class Uninstall:
             role = role_for(ledger.service, reservation.pre_reserved_role)
             agent_pool = pool_by_key.get(PoolKey(reservation.agent_id, role))
             if agent_pool is None or not reservation.resource_ids & agent_pool.reserved.keys():
-                continue
+                continue  # these offers have no part of the reservation
             # Some part is still reserved, so an earlier release has not taken effect.
             self._released_at.pop(retired.id, None)
+            # `former_record` is the instance's record from the moment when it was retired.
             if awaits_unmount(ledger, retired.former_record):
                 continue  # the cleanup keeps it until the external volumes are unmounted
+            # If all parts are offered, nothing uses the reservation, and the cleanup releases it.
             if not missing_parts(reservation, agent_pool.offered_parts(reservation)):
                 self._released_at[retired.id] = now
 
@@ -168,7 +177,13 @@ class Uninstall:
     # -- progress -------------------------------------------------------------------------------
 
     def step(self, quarantined: Mapping[str, Quarantined], now: float) -> Iterator[Effect]:
-        """Advance the uninstall as far as possible. Each part is safe to repeat after a crash."""
+        """Advance the uninstall as far as possible. Each part is safe to repeat after a crash.
+
+        1. Retire all instances, and allow the destruction of all volumes.
+        2. Drop the records of the reservations that are released, or whose agent is gone.
+        3. Once nothing is left, watch the offers a little longer, to report quarantined resources.
+        4. Begin to deregister.
+        """
         ledger = self._ledger
         record = ledger.uninstalling
         if record is None or record.deregistering:
@@ -180,6 +195,7 @@ class Uninstall:
         self._allow_destruction_of_all_volumes(now)
         yield from self._drop_released_reservations(now)
         yield from self._forget_gone_agents(now)
+        # Wait for reservations, for copies of data between agents (moves), and for volumes in Ceph.
         if ledger.retired or ledger.moves or replicated.remaining_volumes(ledger):
             return
 
@@ -198,6 +214,7 @@ class Uninstall:
         if record is None or record.done:
             return
         self._ledger.prepare_for_wipe(replace(record, deregistering=True, done=True))
+        # `left` has the quarantined resources, which the uninstall has not touched.
         if record.forgotten or record.left:
             yield Log(
                 f"some machines may still have data of the service: {describe_leftovers(record)}",
@@ -209,7 +226,7 @@ class Uninstall:
         ledger = self._ledger
         for pod in list(ledger.pods.values()):
             if pod.reservation is not None:
-                # With a new id, a repetition after a crash would make a second record.
+                # Reuse the reservation's id, so that a repetition after a crash adds no record.
                 retired_id = pod.reservation.resource_id
                 cause = Cause(CauseCode.UNINSTALLED, "uninstalled")
                 ledger.put_retired(Retired(retired_id, pod, cause, now))
@@ -218,8 +235,8 @@ class Uninstall:
     def _allow_destruction_of_all_volumes(self, now: float) -> None:
         """Store the permission to destroy each volume, on agents and in Ceph.
 
-        Also store what each reservation consists of, so that the plan can still list its completed
-        steps after the reservation is gone.
+        Also store a `HeldReservation` with the tasks and resources of each reservation. The plan
+        has a step for each of these, and must still list the steps after the reservation is gone.
         """
         ledger = self._ledger
         replicated.destroy_all(ledger)
@@ -245,7 +262,7 @@ class Uninstall:
             if released_at is None or now - released_at <= ASSUME_RELEASED_SECONDS:
                 continue
             all_tasks_are_dead = all(task.dead for task in retired.tasks)
-            # The container of a dead task may still have an external volume mounted.
+            # The container of a dead task may still have an external volume mounted, and write.
             if all_tasks_are_dead and not may_write(self._ledger, retired.former_record):
                 self._drop_records(retired)
                 host = retired.reservation.hostname
@@ -438,6 +455,7 @@ def why_still_mounted(records: InstanceRecords, pod: Pod) -> str | None:
     volumes: set[str] = set()
     for task in tasks:
         volumes |= unfenced_volumes(records, pod, task)
+    # `PossibleWriter` has the wording for tasks that may still write to external volumes.
     writer = PossibleWriter(
         pod.name,
         pod.reservation.hostname,
@@ -473,7 +491,7 @@ def describe_leftovers(record: Uninstalling) -> str:
         else:
             volumes = f" with {', '.join(forgotten.volumes)}" if forgotten.volumes else ""
             items.append(f"forgotten on {place}: the reservation of {forgotten.pod}{volumes}")
-    for resource in record.left:
+    for resource in record.left:  # the quarantined resources
         reason = f"it belongs to {resource.owner}" if resource.owner else "no record explains it"
         items.append(
             f"left on {resource.hostname}, because {reason}: {resource.kind} {resource.id}"

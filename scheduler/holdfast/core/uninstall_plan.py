@@ -6,8 +6,12 @@ plan. Its phases are: kill the tasks, release the reservations of each host, des
 Ceph, and deregister.
 
 The *ledger* has the service's records. During an uninstall, each reservation that still exists is
-in `ledger.retired`. `ledger.holdings` lists all reservations, including those already released. So
-a step is complete when its reservation is no longer in `ledger.retired`.
+in `ledger.retired`. `ledger.held_reservations` lists all that the service had, including those
+already released. So a step is complete when its reservation is no longer in `ledger.retired`.
+
+A host can block the uninstall in three ways: it is silent or unreachable, it fails to unmount an
+external (Docker or CSI) volume, or a killed task there does not end. An operator can then *forget*
+the host, which drops its records and leaves its data on the machine.
 """
 
 from collections.abc import Iterator
@@ -60,12 +64,12 @@ class UninstallProgress:
 
     def plan(self) -> Plan:
         """Return the plan of the uninstall, with the current status of each step."""
-        holdings = sorted(
+        held_reservations = sorted(
             self._ledger.held_reservations.values(), key=lambda holding: (holding.pod, holding.id)
         )
         kill_steps: list[Step] = []
         unreserve_steps_by_host: dict[str, list[Step]] = {}
-        for holding in holdings:
+        for holding in held_reservations:
             kill_steps += [self._kill_step(holding, task_id) for task_id in holding.tasks]
             retired = self._ledger.retired.get(holding.id)
             host = holding.hostname if retired is None else retired.reservation.hostname
@@ -75,6 +79,7 @@ class UninstallProgress:
         phases = [Phase(KILL_TASKS_PHASE, Strategy.PARALLEL, tuple(kill_steps))]
         for host, steps in sorted(unreserve_steps_by_host.items()):
             phases.append(Phase(f"{UNRESERVE_PHASE_PREFIX}{host}", Strategy.PARALLEL, tuple(steps)))
+        # The phase that destroys the volumes in Ceph, if the service has any.
         phases += replicated.destroy_phases(self._ledger)
         phases.append(Phase(DEREGISTER_PHASE, Strategy.SERIAL, (self._deregister_step(),)))
         return Plan(DEPLOY, Strategy.PARALLEL, tuple(phases))
@@ -185,11 +190,12 @@ class UninstallProgress:
     def _why_unmounts_block(self, host: str) -> str | None:
         """Return which unmounts of external volumes on the host have failed or are overdue.
 
-        Return None if there are none, and also while another instance there may still write to an
-        external volume without such a failure: the uninstall can still make progress then.
+        Return None if there are none. Also return None while another instance on the host is still
+        stopping or unmounting normally, because the uninstall can still make progress then.
         """
         problems = []
         for retired in retired_on_host(self._ledger, host):
+            # Does a task in the instance's last record possibly still write to an external volume?
             if may_write(self._ledger, retired.former_record):
                 problem = why_still_mounted(self._ledger, retired.former_record)
                 if problem is None:

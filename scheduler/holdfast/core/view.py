@@ -7,6 +7,9 @@ An *instance* is one pod, such as `db-0`. A *definition* is one version of svc.y
 *config id*. The *target* is the definition that the service should run. The *ledger* is the core's
 mutable copy of the records in ZooKeeper. Some functions accept either a ledger or a view, so the
 fields that these functions read have the same names in both classes.
+
+This module is mostly a list of fields, grouped by topic. `MaintenanceState` and `MesosLink` are two
+such groups with a class of their own.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -95,7 +98,8 @@ class MaintenanceState:
     """The instances whose executor has missed its periodic report, with the time of the last
     contact."""
     refused_stops: Mapping[str, RefusedStop] = field(default_factory=dict)
-    """By instance, the pending stop that the service's own `disruption-check` has refused."""
+    """By instance, the pending stop that svc.yml's `disruption-check` has refused. That check is a
+    command or URL that says whether tasks may stop now."""
     deactivated_agents: Mapping[str, float] = field(default_factory=dict)
     """The ids of the agents that are deactivated in Mesos, and since when."""
 
@@ -194,16 +198,16 @@ class View:
     update_failures: Mapping[str, str] = field(default_factory=dict)
     """The instances that the running update makes fail, and how. The update stops for them."""
     ready_made_update_waits: bool = False
-    """Whether this Holdfast release ships a newer definition of this ready-made service, which is
-    applied only on an operator's command."""
+    """Whether the service runs a svc.yml that comes with Holdfast, and this release has a newer
+    version of that file. The newer version is applied only on an operator's command."""
     present_settings: PresentSettings | None = None
     """The variables that svc.yml was read with. None if they are not known, or if the framework
     hosts many services."""
     revisions: Sequence[Revision] = ()
     """The history of the definition: its numbered changes."""
     undone_values: Undone | None = None
-    """The values that the last revision has reset, because a scheduler started with an older file.
-    None if it has reset no value."""
+    """The earlier changes that the last update has undone, or None. That happens if an operator
+    changes a value by a command, and a scheduler later starts with the old value in its file."""
     uninstalling: Uninstalling | None = None
     """The record of the uninstall. None if the service is not being uninstalled."""
     uninstall_blockers: Sequence[str] = ()
@@ -222,8 +226,8 @@ class View:
     recovery_decisions: Mapping[str, RecoveryDecision] = field(default_factory=dict)
     """For each failed instance, whether it waits, is replaced or fails over, and when."""
     disaster: str | None = None
-    """A description of what is lost, if so much is lost at once that automatic replacement is
-    stopped. Otherwise None."""
+    """None normally. If too many instances are lost at once, the scheduler stops replacing them
+    automatically, and this describes the loss."""
     maintenance: MaintenanceState = field(default_factory=MaintenanceState)
     """The hosts in maintenance, and the instances that count as unavailable."""
     evidence: Evidence = field(default_factory=Evidence)
@@ -256,8 +260,8 @@ class View:
     replicas: Replicas = field(default_factory=Replicas)
     """The replicated volumes, which are images in Ceph, and the state of their storage."""
     duplicates: Mapping[str, Duplicate] = field(default_factory=dict)
-    """The recorded reservations that another host offers, such as a cloned machine. The key is
-    the id of the duplicate."""
+    """The reservations that a second host offers besides the recorded one, as after a machine was
+    cloned. The key is the id of the duplicate."""
     given_up_ids: Collection[str] = ()
     """The ids of the tasks and reservations that were given up on purpose, and may still exist."""
 
@@ -270,8 +274,8 @@ class View:
     forbidden_moves: Collection[str] = ()
     """The instances whose last move names a host that the operator's policy forbids."""
     doubted_moves: Collection[str] = ()
-    """The instances that may already use the target of their move, although the records do not
-    say so. The records may have been restored from an older copy."""
+    """The instances whose move may have got further than the records say, so that they may already
+    write on the new agent. That can happen if ZooKeeper was restored from an older copy."""
     evacuations: Mapping[str, Evacuation] = field(default_factory=dict)
     """The hosts from which an operator moves all instances away, by hostname."""
 
@@ -313,7 +317,7 @@ class View:
     adoption: Adoption | None = None
     """The record of the adoption. None if there is no adoption."""
     adoption_twins: Sequence[Twin] = ()
-    """The second copies that the old scheduler has made of adopted instances."""
+    """The adopted instances that the old scheduler has created again, so that they exist twice."""
     adoption_wait_reason: str = ""
     """Why the adoption does not continue. "" if it does not wait."""
     adoption_lost_volumes: Mapping[str, str] = field(default_factory=dict)
@@ -374,6 +378,7 @@ class View:
         """Return why the key of an encrypted volume is missing, or None if it is not missing.
 
         Before its first step a scheduler has not searched for any key, so no key counts as missing.
+        The search is over once `shortage` has changed, or the view is later than that first step.
         """
         has_searched_for_keys = self.shortage_changed_at or self.taken_at > self.core_started_at
         if not has_searched_for_keys:

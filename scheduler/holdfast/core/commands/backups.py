@@ -4,9 +4,10 @@ Each backup in svc.yml has two plans: `backup-NAME` makes the backup, and `verif
 restoring it beside the live data. Both plans have one step for each pod instance. A *run* is one
 execution of such a plan, started by its schedule or by an operator.
 
-The commands only change the records of the runs, which a `RunBook` reads and writes for one plan.
-The code in `core/backups/` then launches and stops the tasks. `plan pause` and `plan stop` also
-suspend the schedule.
+The commands only change records in the *ledger*, the service's records in memory. A `RunBook` reads
+and writes the two records of one plan: its `log` of runs, and its `overrides`, which say whether
+the plan is paused and which parameters it has. The code in `core/backups/` then launches and stops
+the tasks. `plan pause` and `plan stop` also suspend the schedule.
 """
 
 from collections.abc import Mapping
@@ -51,6 +52,7 @@ def carry_out_backup_plan_command(
         case StartPlan() | RestartPlan():
             message = _start_run(run_book, command, step, now)
         case StopPlan():
+            # A stop without a running task may still change a record: it suspends the schedule.
             records_before = (run_book.log, run_book.overrides)
             stopped_instances = run_commands.stop_runs(run_book, now)
             if not stopped_instances and records_before == (run_book.log, run_book.overrides):
@@ -67,6 +69,7 @@ def carry_out_backup_plan_command(
             has_changed = run_commands.resume_runs(run_book, command.by, now)
             message = f"{plan_name} was resumed"
         case ForceCompletePlan():
+            # `latest` is the plan's newest run.
             if run_book.log.latest is None:
                 raise Conflict(
                     f"{plan_name} has no run whose steps could be skipped. Nothing was changed"
@@ -89,7 +92,8 @@ def _start_run(
 ) -> str:
     """Start a new run for all instances, or only for the instance of `step`. Return a message."""
     plan_name = command.target
-    # The operator's policy may forbid the backup. A backup that stops its server may erase files.
+    # There are two reasons to refuse. The operator's policy may forbid the backup. Or the backup
+    # must stop a server, which would lose the files that the server keeps outside its volumes.
     refusal = run_book.why_forbidden(step.pod) if step else run_book.why_all_forbidden()
     if not refusal:
         refusal = run_book.why_stop_loses_files([step.pod] if step else run_book.instance_names())
@@ -102,7 +106,8 @@ def _start_run(
         parameters = command.parameters
     else:
         parameters = run_book.overrides.parameters  # a restart keeps those of the previous run
-    # One parameter can name the backup to test. It is dropped from a run of all instances.
+    # The parameter TRIAL names the backup to test, in place of the last one. A backup belongs to
+    # one instance, so the parameter is dropped from a run of all instances.
     backup_id = parameters.get(TRIAL, "")
     if backup_id and not only_instance:
         parameters = {name: value for name, value in parameters.items() if name != TRIAL}
@@ -132,7 +137,7 @@ def verify_backup(ledger: Ledger, command: VerifyBackup, now: float) -> str:
     """
     instance = command.target
     backup_id = command.snapshot
-    plan_name = trial_plan(command.backup)
+    plan_name = trial_plan(command.backup)  # `verify-NAME`; `backup` is the NAME in svc.yml
     _require_verifiable(ledger, command, plan_name, now)
     run_commands.start_run(
         RunBook(ledger, plan_name), command.by, now, {TRIAL: backup_id}, instance, backup_id
@@ -155,7 +160,8 @@ def _require_verifiable(ledger: Ledger, command: VerifyBackup, plan_name: str, n
             " Nothing was changed"
         )
 
-    # The operator's policy may forbid the instance's location, or the backup's classes of data.
+    # The operator's policy limits where data may go. It may forbid the test on this instance's
+    # host, or forbid the service the data classes that the backup is tagged with.
     if reason := RunBook(ledger, plan_name).why_forbidden(instance):
         raise Conflict(
             f"{instance} cannot test a backup where it is: {reason}. Nothing was changed"

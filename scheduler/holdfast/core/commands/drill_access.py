@@ -5,7 +5,8 @@ Drills run outside the core (`core/drills/`), because one drill may hit several 
 needs three things from each core:
 
 - The permission of the *gate*, which decides whether a pod instance may be stopped on purpose. So a
-  drill respects `max-unavailable` and the service's own disruption check.
+  drill respects `max-unavailable`, and the *disruption check*: a command or URL in svc.yml that
+  says whether tasks may stop now.
 - A guarantee that the core stops no other instance on purpose while the drill runs.
 - A way to give commands as an operator does, such as `pod replace`.
 """
@@ -64,6 +65,7 @@ class DrillAccess:
             request = StopRequest(action, pod, task_names, cause, stopping_together=names)
             denial = self._gate.check_stop(request, now)
             if denial is not None:
+                # CHECK is the rule that asks the disruption check. It denies until that approves.
                 self.has_asked_disruption_check = denial.rule is StopRule.CHECK
                 return f"{pod.name}: {denial.reason.text}"
         return None
@@ -76,11 +78,11 @@ class DrillAccess:
     def block_other_stops(self, hit_names: frozenset[str], has_filled_volume: bool) -> None:
         """Keep all other instances from being stopped on purpose while a drill hits `hit_names`.
 
-        An empty set ends that. Volumes also do not grow automatically during a drill, or while
-        `has_filled_volume` says that a drill may have filled one.
+        An empty set ends that. A drill may fill a volume on purpose, which must not make the volume
+        grow. So automatic growth is also blocked during a drill, and while `has_filled_volume`.
         """
-        # An announcement maps each affected instance to the reason that other operations show. The
-        # key "*" stands for all other instances, and the reason "" exempts an instance.
+        # `announce` makes other operations wait. It takes, by instance, the reason that they show.
+        # ALL_INSTANCES stands for each instance that is not listed, and "" exempts an instance.
         drill_reasons: dict[str, str] = {}
         if hit_names:
             listed = ", ".join(sorted(hit_names))

@@ -1,8 +1,8 @@
 """Carries out `volumes destroy` and `volumes restore` when they name a duplicate.
 
-A *duplicate* is a recorded reservation that another host offers than the one in the record. That
-host may be a clone of the machine, or the same machine under a new name. Mesos cannot distinguish
-the two cases, so the scheduler does not use a duplicate until an operator decides:
+Suppose the records place a reservation on host A, and host B offers the same reservation. That is a
+*duplicate*. B may be a clone of A, or A itself under a new name. Mesos cannot distinguish the two
+cases, so the scheduler does not use a duplicate until an operator decides:
 
 - `volumes destroy` removes the duplicate.
 - `volumes restore` makes the pod instance use the duplicate, on the new host.
@@ -65,8 +65,9 @@ class DuplicateCommands:
         previous_pod = self.ledger.pods.get(duplicate.pod)
         message = use_duplicate(self.ledger, duplicate, last_offer, command, unreachable_since, now)
 
-        # From now on the previous host has the duplicate. If the executor found wrong data there,
-        # remember that, so that no advice calls that copy the original.
+        # The hosts have swapped roles: the copy on the previous host is the duplicate from now on.
+        # `wrong_volumes` are those in which the executor found other or older data than expected.
+        # Remember such a finding, so that no advice to the operator calls that copy the original.
         if previous_pod is not None and previous_pod.wrong_volumes:
             previous_reservation = previous_pod.reservation
             if duplicate.duplicates_part_of(previous_reservation):

@@ -7,7 +7,8 @@ cut off from the master. If `db-1` has crashed meanwhile, the restart would caus
 So `handler.py` defers such a command until two things are true. No status update is known to be
 missing, and the master has answered an *echo* that was requested after the command arrived. An echo
 is the reconciliation of a made-up task; its answer proves that all earlier updates have arrived.
-If that takes too long, the command is refused.
+If that takes too long, the command is refused. To *defer* a command means to try it again in each
+step of the core, without a reply so far.
 """
 
 from holdfast.core.errors import Conflict
@@ -45,7 +46,11 @@ class FreshnessWait:
         """When the current wait of each command began, by command id."""
 
     def must_wait(self, command: Command, now: float) -> bool:
-        """Return whether the command must be deferred. Raise Conflict if it has waited too long."""
+        """Return whether the command must be deferred. Raise Conflict if it has waited too long.
+
+        A command runs as soon as the states are current, unless it has waited `LATE_SECONDS`. While
+        they are not current, it waits for up to `WAIT_SECONDS`.
+        """
         waited_seconds = now - self._waiting_since.get(command.id, now)
         is_late = waited_seconds >= LATE_SECONDS
         if not is_late and not self._lacks_current_states(command, now):
@@ -73,7 +78,7 @@ class FreshnessWait:
         arrived_at = self._arrived_at.setdefault(command.id, now)
         updates_may_be_missing = self._freshness.is_stale(now)
         if updates_may_be_missing:
-            return needs_current_states
+            return needs_current_states  # the other commands handle this case in their own code
         # If there is no such echo, this call requests one.
         return not self._freshness.is_confirmed_by_echo(now, since=arrived_at)
 
@@ -84,7 +89,8 @@ def _needs_current_states(command: Command) -> bool:
         case RestartPod() | PausePod() | FailOverPod():
             return not command.force
         case ReplacePod():
-            # `--force` is not enough: the operator must also accept the loss of the data.
+            # `--force` is not enough to skip the wait. The operator must also accept the loss of
+            # the data, by naming the instance in `empty`.
             return not (command.force and command.target in command.empty)
         case Recover() | RestoreVolume() | ForceCompletePlan():
             return True

@@ -11,6 +11,9 @@ ways:
 
 Each reply also goes into the *journal*, the stored list of past commands. An *instance* is one pod,
 such as `db-0`. The *gate* decides whether an instance may be stopped on purpose.
+
+`_table` maps each command to its code. Most of that code is in other modules, and the short methods
+below the table only pass it the right arguments.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -190,6 +193,7 @@ class CommandHandler:
         adoption.refuse_during_adoption(
             self._ledger, command, self._adoption_runner.may_have_volumes
         )
+        # A command that stops instances waits until the recorded task states are surely current.
         if not is_uninstalling and self._freshness_wait.must_wait(command, now):
             raise CommandDeferred
 
@@ -200,15 +204,15 @@ class CommandHandler:
         return result
 
     def _effects_of_success(self, command: cmd.Command) -> list[Effect]:
-        """Return the log line of an accepted command, and the rotation if it asks for one."""
+        """Return the log line of an accepted command, and for `authority rotate` its effect."""
         effects: list[Effect] = [Log(f"operator: {command.verb} {_shown_target(command)}")]
-        signer = self._gate.shortage.signer
+        signer = self._gate.shortage.signer  # the certificate authority, if there is one
         if isinstance(command, cmd.RotateCertificates) and signer is not None:
             effects.append(RotateAuthority(signer.id))
         return effects
 
     def _body_of_success(self, command: cmd.Command, message: str) -> dict[str, str]:
-        """Return the reply's body, which names the switchover or instance that was affected."""
+        """Return the reply's body. It names the affected instance, or the change of a leader."""
         body = {"message": message}
         target = _shown_target(command)
         if isinstance(command, cmd.SwitchOver):
@@ -294,11 +298,14 @@ class CommandHandler:
         return f"task {task_id} is being killed"
 
     def _switch_over(self, command: cmd.SwitchOver, now: float) -> CommandResult:
-        """Begin to hand an endpoint's lead to another instance.
+        """Begin a *switchover*: a leader, such as a database's primary, hands over to another.
 
-        The choice of the new leader depends on whether an update continues by itself.
+        A running update restarts instances, so the choice of the new leader depends on whether the
+        update continues by itself. It does not if it is paused, or has made an instance fail.
         """
-        self._coordinator.renew_overrides(now)  # a new definition makes its canaries wait again
+        # The *overrides* are the operators' pauses and released canaries. Bring them up to date
+        # first: after a change of svc.yml, the canaries wait again, which counts as a pause.
+        self._coordinator.renew_overrides(now)
         overrides = deploy_overrides(self._coordinator.plan_inputs(now))
         update_continues = not (overrides.has_pause or self._gate.update_failures)
         states_are_current = self._stop_checks.are_task_states_current(now)
@@ -312,7 +319,11 @@ class CommandHandler:
     # -- volumes --------------------------------------------------------------------------------
 
     def _destroy_volume(self, command: cmd.DestroyVolume, now: float) -> str:
-        """Store the permission to destroy a volume. With `shred`, wait until its key is gone."""
+        """Store the permission to destroy a volume.
+
+        `shred` also destroys the key of an encrypted volume. The message is None until the key is
+        known to be gone, and the command waits for that.
+        """
         volume_id = command.target
         destroy = shred_volume if command.shred else destroy_volume
         quarantined = self._unexpected_resources.quarantined
@@ -331,7 +342,7 @@ class CommandHandler:
     def _restore_volume(self, command: cmd.RestoreVolume, now: float) -> str:
         """Give a volume back to its instance, once its agent or Ceph has shown that it exists."""
         message = self._volume_return.carry_out(command, now)
-        if message is None:
+        if message is None:  # that proof has not arrived yet
             raise CommandDeferred
         return message
 
@@ -347,7 +358,13 @@ class CommandHandler:
     # -- plans ----------------------------------------------------------------------------------
 
     def _plan_command(self, command: cmd.PlanCommand, now: float) -> CommandResult:
-        """Carry out a command on a plan. Some kinds of plans have code of their own."""
+        """Carry out a command on a plan. The first of these cases that applies handles it:
+
+        1. During an uninstall, only `force-complete` gets here. It gives up a host.
+        2. `force-complete` on the restore of a backup gives up that restore.
+        3. A plan with `triggers` in svc.yml, such as a schedule, has code of its own.
+        4. All other plans share the usual code.
+        """
         ledger = self._ledger
         if self._uninstall.begun:
             return self._uninstall.force_complete(command, now)
@@ -367,7 +384,8 @@ class CommandHandler:
         """Return the instance whose restore the command gives up, or None for other commands.
 
         The plan `recovery` has a phase for each restore of a backup. To force-complete that entire
-        phase means to start the instance without the backup. Only some instances allow that.
+        phase means to start the instance without the backup. That is meant for an instance without
+        volumes, which has no previous data to return to if its restore keeps failing.
         """
         if not isinstance(command, cmd.ForceCompletePlan) or command.target != RECOVERY:
             return None
@@ -384,6 +402,7 @@ class CommandHandler:
         return adoption.undo(self._ledger, command, self._adoption_runner.old_service, now)
 
     def _finish_adoption(self, command: cmd.FinishAdoption, now: float) -> CommandResult:
+        # A *twin* is an adopted instance that the old scheduler has created a second time.
         return adoption.finish(self._ledger, self._adoption_runner.twins, now)
 
     # -- the service itself ---------------------------------------------------------------------

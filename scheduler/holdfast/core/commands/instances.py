@@ -4,14 +4,17 @@ These commands stop a pod instance, such as `db-0`. Each one first passes the *g
 whether an instance may be stopped on purpose; `--force` skips most of its rules. Then the command
 changes the instance's record in the *ledger*, and the rest of the core kills and launches tasks.
 
-Two dangers need an explicit confirmation, in which the operator names the instance:
+Three dangers need an explicit confirmation, in which the operator names the instance:
 
 - A *writer* is an unreachable task that may still write to an external (Docker or CSI) volume. A
   second writer could destroy the data. The command's `stopped` confirms that the task has stopped.
 - To *replace* an instance means to start it with EMPTY volumes. If the instance is unreachable, it
   may have the only copy of its data. The command's `empty` accepts that loss.
+- An executor refuses to start on *wrong data*: a directory that holds another volume, or an older
+  copy, as after a disk was restored. The command's `accept` lets the instance start on that data.
 
-Each method returns the message of the reply, or raises CommandRefused or CommandDeferred.
+Each method returns the message of the reply, or raises CommandRefused. It raises CommandDeferred
+while the gate waits for the *disruption check*, a command or URL in svc.yml that approves stops.
 """
 
 from collections.abc import Callable, Collection, Container, Sequence
@@ -95,7 +98,7 @@ class InstanceCommands:
         ledger = self._ledger
         name = command.target
         writers = self._stop_checks.writers(name)
-        # An executor refuses a volume whose directory is another one, or older than expected.
+        # The operator can only accept wrong data that an executor has already found.
         accepts_wrong_data = name in command.accept
         if accepts_wrong_data:
             require_wrong_data(require_pod(ledger, name))
@@ -118,13 +121,18 @@ class InstanceCommands:
                 f". {KEEPS_OLD_DEFINITION[0].upper()}{KEEPS_OLD_DEFINITION[1:]}, because"
                 f" {why_not_updated}"
             )
-        self._gate.disruption_checks.on_stop(
-            name
-        )  # earlier answers of the disruption check no longer count
+        # Earlier answers of the disruption check must not count for the next stop.
+        self._gate.disruption_checks.on_stop(name)
         return message + self._stop_checks.remark_on_writers(name)
 
     def replace(self, command: ReplacePod, now: float) -> str:
-        """Give up the instance's reservation, and start the instance anew with EMPTY volumes."""
+        """Give up the instance's reservation, and start the instance anew with EMPTY volumes.
+
+        1. Refuse if there are writers, unless the operator confirms that they have stopped.
+        2. Postpone if the only copy of the data may return, unless the operator gives it up.
+        3. Check that Ceph has space for new volumes, and ask the gate.
+        4. Replace the instance.
+        """
         ledger = self._ledger
         name = command.target
         writers = self._stop_checks.writers(name)
@@ -136,7 +144,7 @@ class InstanceCommands:
 
         if name not in command.empty:
             # If the only copy of the data has just become unreachable, its agent gets some time
-            # to return. The gate is asked when that time is over.
+            # to return. `postponement` is then the reply, and the gate is asked after that time.
             postponement = postpone_replacement(ledger, self._data_loss(name), now)
             if postponement is not None:
                 confirm_stopped(ledger, name, writers)
@@ -175,16 +183,18 @@ class InstanceCommands:
             if isinstance(command, PausePod):
                 skipped_rules = _skipped_rules(command)
             else:
-                # A paused task serves no clients, so stopping it is harmless under these rules.
+                # A paused task serves no clients. So a resume skips the rules that wait for healthy
+                # volumes in Ceph, and for other operations to end.
                 skipped_rules = (StopRule.STORAGE, StopRule.ACTIVITY)
             self._stop_checks.require_stop_allowed(
                 StopAction.PAUSE, name, now, skipped_rules, stopping_tasks
             )
         if stopping_tasks:
-            self._gate.disruption_checks.on_stop(
-                name
-            )  # earlier answers of the disruption check no longer count
+            # Earlier answers of the disruption check must not count for the next stop.
+            self._gate.disruption_checks.on_stop(name)
 
+        # The reply warns of other instances that are down. An instance that serves again still
+        # counts as down for `min-ready-secs`, but needs no warning.
         down_peers = [
             peer
             for peer, is_serving in self._gate.down.current_of_type(type_of(name)).items()
@@ -193,7 +203,11 @@ class InstanceCommands:
         return apply_pause_change(self._ledger, change, down_peers)
 
     def recover(self, command: Recover, now: float) -> str:
-        """Carry out the proposed repairs that the operator has agreed to: all of them, or none."""
+        """Carry out the proposed repairs that the operator has agreed to: all of them, or none.
+
+        `holdfast recover` first shows the operator a list of *actions*, such as "replace db-0". The
+        command then names the actions that the operator has seen.
+        """
         ledger = self._ledger
         actions = self._agreed_actions(command, now)
         writers_by_name = {
@@ -214,6 +228,7 @@ class InstanceCommands:
             for action in actions
             if action.verb != REPLACE_POD or self._has_reservation(action.target)
         ]
+        # Without any action or confirmation, this call still supplies the reply's message.
         if remaining_actions or not messages:
             messages.append(carry_out_proposal(ledger, remaining_actions, self._new_id, now))
         self._request_all_offers(now)
@@ -221,9 +236,9 @@ class InstanceCommands:
 
     def _agreed_actions(self, command: Recover, now: float) -> list[ProposedCommand]:
         """Return the actions that the command names. Raise Conflict if one is no longer needed."""
-        self._recovery.assessment.update(
-            now, decide_all=True
-        )  # decides anew on all failed instances
+        # Make the proposal anew, from fresh decisions on all failed instances. It also depends on
+        # whether the plan `recovery` is paused, and on the volumes that should grow.
+        self._recovery.assessment.update(now, decide_all=True)
         recovery_overrides = self._ledger.plan_overrides.get(RECOVERY)
         decisions = self._recovery.decisions.values()
         proposed = propose_commands(decisions, recovery_overrides, self._volume_growth.proposed)
@@ -255,7 +270,8 @@ class InstanceCommands:
     def _data_loss(self, name: str) -> DataLoss | None:
         """Return which data a replacement of the instance would give up now. None for no data."""
         ledger = self._ledger
-        # An instance that is down, or whose agent may go down, does not count as a copy.
+        # Other instances may have a copy of the data. But an instance does not count as a copy if
+        # it is down, or if its agent is *serviced*: in maintenance, or without any status in Mesos.
         unreliable = {
             *self._gate.down.current_of_type(type_of(name)),
             *self._gate.down.on_serviced_agents(),

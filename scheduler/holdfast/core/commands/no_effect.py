@@ -62,6 +62,7 @@ def _explain_not_paused(plan: Plan, target: str) -> str:
     Raises Conflict if an update has stopped by itself because an instance fails. A resume cannot
     make that update continue.
     """
+    # `plan.stopped` is a text: why the update has stopped by itself.
     if plan.stopped and plan.status is PlanStatus.DELAYED:
         raise Conflict(f"Nothing was changed, because no operator paused {target}: {plan.stopped}")
     if plan.status is PlanStatus.COMPLETE:
@@ -74,6 +75,7 @@ def _suggestions(plan: Plan, command: PlanCommand) -> Iterator[str]:
     if plan.interrupted:
         yield f"But the whole plan waits: type {_command_line('resume', plan.name)}"
     for phase in plan.phases:
+        # A *canary* is a step that is held until an operator releases it with `plan resume`.
         has_waiting_canary = any(step.held for step in phase.steps)
         if phase.interrupted or has_waiting_canary:
             resume_phase = _command_line("resume", plan.name, phase.name)

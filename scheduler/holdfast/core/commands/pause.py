@@ -39,6 +39,7 @@ def task_pause_status(task: Task | None, should_be_paused: bool) -> str | None:
     if task is None:
         return PAUSING if should_be_paused else None
     if should_be_paused:
+        # A task with a `stop_cause` is about to be killed.
         is_sleeping = task.paused and task.state is TaskState.RUNNING and task.stop_cause is None
         return PAUSED if is_sleeping else PAUSING
     return RESUMING if task.paused else None

@@ -3,7 +3,8 @@
 A plan has phases, a phase has steps, and a step launches some tasks of one pod instance. Plans are
 not stored: the core derives them from the records in the *ledger*. Only an operator's *overrides*
 are stored, such as "paused" or "this step counts as complete". So these commands change the
-overrides, and sometimes the records of tasks.
+overrides, and sometimes the records of tasks. The `apply_...` functions of `override_rules` compute
+the new overrides, and store nothing. A *canary* is a step that waits until an operator releases it.
 
 The *built-in* plans `deploy`, `recovery` and `decommission` start by themselves. A *custom* plan of
 svc.yml is paused (`interrupted`) until an operator starts it, and each execution is a *run*.
@@ -77,7 +78,10 @@ class _PlanRequest:
 def carry_out_plan_command(
     ledger: Ledger, plans: Mapping[str, Plan], command: PlanCommand, now: float
 ) -> tuple[CommandOutcome, str]:
-    """Carry out a command on one of `plans`, which has the service's plans by name."""
+    """Carry out a command on one of `plans`, which has the service's plans by name.
+
+    `ContinuePlan` is the command `plan resume`, and `InterruptPlan` is `plan pause`.
+    """
     if command.target not in plans:
         raise NotFound(f"there is no plan {command.target}; the plans are {', '.join(plans)}")
     backup_plans = pod_types_by_backup_plan(ledger)
@@ -88,7 +92,7 @@ def carry_out_plan_command(
     phase, step = _named_phase_and_step(plan, command)
     is_built_in = plan.name in BUILT_IN
     if not is_built_in and isinstance(command, StartPlan | RestartPlan):
-        require_steps(plan)
+        require_steps(plan)  # refuses a plan that would launch nothing
     request = _PlanRequest(command, plan, phase, step, _current_overrides(ledger, plan))
     match command:
         case ContinuePlan():
@@ -114,8 +118,8 @@ def _backup_plan_command(
 ) -> tuple[CommandOutcome, str]:
     """Validate a command on a plan that backs up the instances of `pod_type`, and pass it on.
 
-    Such a plan has a step for each instance, and `plans` derives a plan when it is read. So the
-    plan is read only if the command needs it.
+    Reading `plans[name]` derives the plan, which is slow with a step for each of thousands of
+    instances. So the plan is read only if the command needs it.
     """
     name = command.target
     step = None
@@ -153,7 +157,8 @@ def _current_overrides(ledger: Ledger, plan: Plan) -> PlanOverrides:
     default = PlanOverrides(plan.name, interrupted=plan.name not in BUILT_IN)
     overrides = ledger.plan_overrides.get(plan.name, default)
     if plan.name == DEPLOY and overrides.about != ledger.target_id:
-        # Forced steps and released canaries are valid for one version of svc.yml only.
+        # Forced steps and released canaries are valid for one version of svc.yml only. `about` is
+        # the id of that version, and `target_id` is the id of the current one.
         return replace(overrides, about=ledger.target_id, forced=frozenset(), canaries={})
     return overrides
 
@@ -207,8 +212,9 @@ def _force_complete(ledger: Ledger, request: _PlanRequest) -> tuple[CommandOutco
 def _can_be_forced(plan: Plan, step: Step | None) -> bool:
     """Return whether an operator may mark the step as complete, or with None several steps.
 
-    In `decommission`, only a step that runs a last task before the instance leaves can be skipped.
-    Its other steps report facts, such as whether the instance has stopped.
+    No step of `recovery` can be forced. `decommission` removes instances after a scale-down. There,
+    only a single step that runs a last task in the leaving instance can be skipped. Its other steps
+    report facts, such as whether the instance has stopped.
     """
     if plan.name == DECOMMISSION:
         # Only the steps that launch tasks have a name of the form `db-2:[task]`.
@@ -256,6 +262,7 @@ def _start_custom_plan(
 
 def _describe_start(plan: Plan, before: PlanOverrides, after: PlanOverrides) -> str:
     """Return the reply that says what `plan start` has changed."""
+    # `run` is the number of the plan's current run; 0 if it has never been started.
     if before.run == 0 and plan.status is PlanStatus.COMPLETE:
         return f"all tasks of {plan.name} run already; nothing was changed"
     if before.interrupted or after.run != before.run:
@@ -268,9 +275,10 @@ def _describe_start(plan: Plan, before: PlanOverrides, after: PlanOverrides) -> 
 
 
 def _stop_custom_plan(ledger: Ledger, request: _PlanRequest) -> tuple[CommandOutcome, str]:
-    """Kill the plan's one-off tasks, pause the plan, and reset it to its first step."""
+    """Kill the plan's one-off tasks (those that end by themselves), pause it, and reset it."""
     plan = request.plan
     new_overrides = override_rules.apply_stop(request.overrides)
+    # The mark gets a task killed. The paused plan then does not launch it again.
     killed = _change_one_off_tasks(
         ledger, plan.name, lambda task: marked_for_restart(task, _STOP_CAUSE)
     )
@@ -347,7 +355,7 @@ def _check_parameters(service: ServiceSpec, command: StartPlan) -> Collection[st
             f"{plan_name} needs {', '.join(missing.needed)}: its commands end at once without."
             f" Nothing was changed. {_how_to_start_with(plan_name, missing.needed)}",
         )
-    return missing.empty
+    return missing.empty  # the shell would expand these to ""
 
 
 def _how_to_start_with(plan_name: str, parameter_names: Collection[str]) -> str:
@@ -360,7 +368,13 @@ def _how_to_start_with(plan_name: str, parameter_names: Collection[str]) -> str:
 
 
 def _restart(ledger: Ledger, request: _PlanRequest) -> tuple[CommandOutcome, str]:
-    """Make the named steps launch their tasks again. In `recovery`, only end their backoff."""
+    """Make the named steps launch their tasks again. The kind of the plan matters:
+
+    - `decommission` cannot be restarted.
+    - In `recovery`, the failed tasks only skip the rest of their backoff.
+    - In `deploy`, finished tasks are left out, unless the command names their step.
+    - The restart of an entire custom plan begins a new run.
+    """
     plan = request.plan
     steps = _steps_to_restart(request)
     if plan.name == DECOMMISSION or all(step.status is PlanStatus.PENDING for step in steps):
@@ -417,7 +431,8 @@ def _finished_on_present_data(ledger: Ledger, step: Step) -> set[str]:
         return set()
     in_state_finished = {task.name for task in pod.tasks if task.state is TaskState.FINISHED}
     reached_their_goal = ledger.configs.finished_tasks(pod).keys()
-    # Some tasks count as done without a launch of their own, as after a replacement.
+    # Some tasks count as done although they never ran here. For example, the plan `replace` may
+    # leave out a task that a new instance would run.
     counted_as_done = pod.tasks_counted_as_done
     return {*counted_as_done, *(in_state_finished & reached_their_goal)} & set(step.tasks)
 
@@ -433,8 +448,9 @@ def _mark_for_relaunch(
 ) -> None:
     """Mark the tasks as not having reached their goal, so that their step launches them again.
 
-    Only the plan `deploy` also marks the instance as not deployed. If another plan did that, an
-    instance that is being replaced would start like a new one, without the steps of `replace`.
+    Only the plan `deploy` also marks the instance as not deployed. Other plans must not: an
+    instance that is not deployed starts like a new one. If it were being replaced at that moment,
+    it would skip svc.yml's plan `replace`, which has the steps for a replaced instance.
     """
     pod = ledger.pods.get(instance)
     if pod is None:
@@ -444,7 +460,7 @@ def _mark_for_relaunch(
         if task.name in task_names:
             task = replace(
                 task,
-                plan_run=RESTART_RUN,
+                plan_run=RESTART_RUN,  # means: launch it again when its step is due
                 goal_reached_under=None,
                 failure_count=0,
                 backoff_ends_at=0.0,

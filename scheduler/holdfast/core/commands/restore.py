@@ -7,6 +7,9 @@ Nothing stops until the restore is likely to work: the backup is first checked o
 *gate*, which decides whether an instance may be stopped on purpose, must agree. These checks take
 time. So the command is deferred, and runs again from its start in each step of the core. It is
 refused at its deadline `until`, because a restore must not begin after the operator has left.
+
+A check that has no result yet raises `RestoreCheckPending`. Before the deadline that becomes
+`CommandDeferred`, and afterwards the refusal `NotYetPossible`. `CannotRestore` is a final refusal.
 """
 
 from collections.abc import Callable
@@ -55,7 +58,8 @@ class RestoreCommands:
 
         Raises CommandRefused, or CommandDeferred while a check is still running.
         """
-        # The previous attempt may have protected the backups from deletion. Start without that.
+        # A waiting restore protects its backups from deletion. Each attempt first lifts that
+        # protection, so that it does not outlast a refusal, and sets it again if it must wait.
         self._restore_checks.unprotect_backups(command)
         try:
             restore = self._restore_checks.choose_backups(command, now)
@@ -92,26 +96,35 @@ class RestoreCommands:
     def _check_restore(self, command: RestorePod, restore: PlannedRestore, now: float) -> list[str]:
         """Check that the restore may begin, and return remarks for the reply.
 
-        Raises CommandRefused, or the exception for a check that has no result yet.
+        1. The recorded task states must be current.
+        2. The gate must let each instance stop, by all rules except the disruption check.
+        3. The check of the backup on an agent must succeed.
+        4. The *disruption check*, a command or URL in svc.yml, must approve the stop.
+
+        With `--force`, only a few rules of step 2 remain. Raises CommandRefused, or
+        RestoreCheckPending for a check that has no result yet.
         """
         action = StopAction.RESTORE_ALL if restore.together else StopAction.RESTORE
         if not command.force and not self._stop_checks.are_task_states_current(now):
             raise RestoreCheckPending("Mesos has not reported the state of all tasks yet")
 
-        # An instance that is being restored already serves no clients, so stopping it is harmless.
+        # An instance with a `restore_source` is in the middle of an earlier restore. It serves no
+        # clients, so stopping it is harmless, and the gate treats that like `--force`.
         pods = self._ledger.pods
         repeats_a_restore = all(
             name in pods and pods[name].restore_source for name in restore.names
         )
         skipped_rules = FORCE_SKIPS if command.force or repeats_a_restore else frozenset()
 
-        # The service's own disruption check comes last, after the slow check of the backup.
+        # Step 2. The disruption check (CHECK) is left for step 4, after the slow step 3.
         for name in restore.names:
             self._stop_checks.require_stop_allowed(
                 action, name, now, {*skipped_rules, StopRule.CHECK}
             )
         if command.force:
+            # For a restore to a point in time, warn that nothing has checked that time.
             return [UNCHECKED_TIME_WARNING] if restore.choice.time else []
+        # Steps 3 and 4.
         remarks = self._restore_checks.check_feasible(command, restore, now)
         first_name = restore.names[0]
         try:
@@ -125,15 +138,15 @@ class RestoreCommands:
     def _begin_restore(self, command: RestorePod, restore: PlannedRestore, now: float) -> str:
         """Change the records so that the instances restart from their backups. Return a message."""
         ledger = self._ledger
-        self._restore_checks.on_accepted(command, restore, now)
+        self._restore_checks.on_accepted(command, restore, now)  # ends conflicting backup runs
         if restore.together:
             message = restore_all(ledger, command.all, restore.sources, self._new_id, now)
         else:
             ((name, backup_source),) = restore.sources.items()
             message = restore_pod(ledger, ledger.pods[name], backup_source, self._new_id, now)
-            self._gate.disruption_checks.on_stop(
-                name
-            )  # earlier answers of the disruption check no longer count
+            # Earlier answers of the disruption check must not count for the next stop.
+            self._gate.disruption_checks.on_stop(name)
+            # Say if the start waits for an unreachable task that may write to an external volume.
             message += self._stop_checks.remark_on_writers(name)
         self._request_all_offers(now)
         return message

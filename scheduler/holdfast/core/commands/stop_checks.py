@@ -1,9 +1,10 @@
-"""The checks that all commands share which stop a pod instance, such as `pod restart`.
+"""The shared checks of all commands that stop a pod instance, such as `pod restart`.
 
 The *gate* (`disruption/gate.py`) is the one place that decides whether an instance may be stopped
-on purpose. It applies a list of rules, such as `max-unavailable` and the service's own disruption
-check, and returns the first rule that forbids the stop. This module asks the gate for a command,
-and turns a denial into a message that says what the operator can do.
+on purpose. It applies a list of rules, and returns the first rule that forbids the stop. One rule
+is `max-unavailable` (BUDGET). Another asks the *disruption check* (CHECK), a command or URL in
+svc.yml that says whether tasks may stop now. This module asks the gate for a command, and turns a
+denial into a message that says what the operator can do.
 
 A *writer* is an unreachable task that may still write to an external (Docker or CSI) volume. The
 instance cannot start elsewhere while there is a writer, so replies mention the writers.
@@ -26,28 +27,37 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.tasks.readiness import Readiness
 
 _REFUSAL_BY_RULE = {
+    # CAN_START has the rules that make sure of the next launch, such as that its secrets exist.
     **dict.fromkeys(CAN_START, "{name} was not stopped, because it could not start again: {why}"),
+    # The operator's policy allows the instance no new agent, or no new volumes.
     StopRule.GUARDRAILS: "{name} was left as it is: {why}. Nothing was changed",
+    # The agent is deactivated in Mesos.
     StopRule.ACTIVE: (
         "{name} was not stopped, because it could not start again: {why}. To stop it all"
         " the same, repeat the command with --force"
     ),
+    # The instance's volumes in Ceph accept no writes, or could not be attached again.
     StopRule.STORAGE: (
         "{name} was left as it is, because it could not start again: {why}. To go on all"
         " the same, repeat the command with --force"
     ),
+    # The pending update needs a feature that an agent lacks.
     StopRule.SUPPORTED: "{name} was not stopped: {why}. First undo the update with `holdfast update"
     " rollback`. If another agent can run it, repeat the command with --force.",
+    # The next container image was neither checked in its registry nor run before.
     StopRule.IMAGE: "{name} was not stopped: {why}. To try the image on this instance, repeat the"
     " command with --force",
+    # The instance's volumes in Ceph accept no writes.
     StopRule.STOPPABLE: "{name} was left as it is: {why}. To go on all the same, repeat the command"
     " with --force",
     StopRule.BUDGET: "{why}. Nothing was changed. Wait until it is up{wait}, or repeat the command"
     " with --force",
+    # Like BUDGET, but instances that fail their readiness check count as down, too.
     StopRule.READY: (
         "{why}. Nothing was changed. `holdfast status` tells why. Repair or restart that"
         " instance first, or repeat the command with --force"
     ),
+    # A conflicting operation is under way.
     StopRule.ACTIVITY: "{name} was not stopped, because {why}. Repeat the command when that has"
     " ended, or now with --force",
     StopRule.CHECK: "the disruption check of {name} does not allow stopping it: {why}. Nothing was"
@@ -101,11 +111,13 @@ class StopChecks:
 
         reason = denial.reason.text
         if denial.rule is StopRule.CHECK:
-            # Only a refusal has a time at which the check will be asked again.
+            # The gate also denies while the check has not answered. Only after a real refusal does
+            # the reason have `until`, the time at which the check will be asked again.
             check_has_answered = denial.reason.until is not None
             if not check_has_answered:
                 raise CommandDeferred
             # Drop the remembered refusal, so that a repeated command asks the check immediately.
+            # The call returns the check's own text of that refusal.
             reason = self._gate.disruption_checks.forget_answers(
                 name, action.value.kind, BY_COMMAND.code
             )
@@ -119,6 +131,7 @@ class StopChecks:
         The time is known only if all instances that count as down are serving again, and merely
         have to stay ready for `min-ready-secs`.
         """
+        # This has only the instances that count as down, each with whether it serves again.
         is_serving_by_name = self._gate.down.current_of_type(pod_type)
         readiness = Readiness(self._ledger)
         available_times = []
@@ -134,8 +147,8 @@ class StopChecks:
 
     def are_task_states_current(self, now: float) -> bool:
         """Return whether Mesos has reported the state of all tasks, with no update left unread."""
-        # Commands run before the gate's flag is updated with the events of this step. So the
-        # current state is checked, too.
+        # `is_reconciled` is updated only after the commands of a step, so it may still be True
+        # after a disconnection in this step. `is_stale` has the current state.
         return self._gate.is_reconciled and not self._gate.freshness.is_stale(now)
 
     def writers(self, name: str) -> list[PossibleWriter]:
@@ -154,8 +167,7 @@ class StopChecks:
 
     def after_leaving_agent(self, name: str, now: float) -> str:
         """Finish a command that took the instance off its agent. Return `remark_on_writers`."""
-        self._gate.disruption_checks.on_stop(
-            name
-        )  # earlier answers of the disruption check no longer count
+        # Earlier answers of the disruption check must not count for the next stop.
+        self._gate.disruption_checks.on_stop(name)
         self._request_all_offers(now)
         return self.remark_on_writers(name)

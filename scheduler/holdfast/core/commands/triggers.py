@@ -11,8 +11,8 @@ them consistent:
 As with backups, `plan pause` suspends the triggers until `plan resume`. `plan stop` suspends them
 until `plan resume` or `plan start`.
 
-A run *counts* for the triggers only if it has all steps and no parameters. For example, a repair of
-one instance does not replace the scheduled repair of all instances.
+A run *counts* for the triggers (`run.whole`) only if it has all steps and no parameters. For
+example, a repair of one instance does not replace the scheduled repair of all instances.
 """
 
 from collections.abc import Mapping
@@ -53,15 +53,15 @@ def carry_out_triggered_plan_command(
             message = _start(ledger, plans, plan, command, now)
         case StopPlan():
             message = _stop(ledger, plans, command, now)
-        case InterruptPlan(phase=None):
+        case InterruptPlan(phase=None):  # `plan pause` of the entire plan
             outcome, message = _pause(ledger, name, now)
-        case ContinuePlan(phase=None):
+        case ContinuePlan(phase=None):  # `plan resume` of the entire plan
             outcome, message = _resume(ledger, plans, command, now)
         case RestartPlan():
             outcome, message = _restart(ledger, plans, command, now)
         case ForceCompletePlan() if _active_run(ledger, name) is None:
             raise Conflict(f"{name} has no run whose steps could be skipped. Nothing was changed")
-        case _:
+        case _:  # the other commands do not concern the triggers
             outcome, message = carry_out_plan_command(ledger, plans, command, now)
 
     suspension = ledger.trigger_records[name].suspended
@@ -121,7 +121,8 @@ def _stop(ledger: Ledger, plans: Mapping[str, Plan], command: StopPlan, now: flo
     if run is None:
         message = f"{name} is not running"
     else:
-        # Otherwise a run that was paused before its first step would count as not running.
+        # Lift any pause first. The usual code of `plan stop` would mistake a run that was paused
+        # before its first step for a plan that is not running, and would do nothing.
         _set_paused(ledger, name, False)
         _, message = carry_out_plan_command(ledger, plans, command, now)
         stopped_run = replace(run, state=RunState.STOPPED, ended=now)
@@ -177,7 +178,8 @@ def _restart(
         runs.record_run_start(ledger, name, Trigger.OPERATOR, _is_deployed(plans), now)
         _end_suspension_by_stop(ledger, name)
     elif _active_run(ledger, name) is None:
-        # Only a part runs again, so this run does not count for the triggers.
+        # A phase or a step of an ended run is restarted. Open that run again under its old number.
+        # Only a part runs, so it does not count for the triggers.
         ledger.put_plan_overrides(replace(overrides, interrupted=False, started=now))
         partial_run = PlanRun(overrides.run, Trigger.OPERATOR, now, whole=False)
         ledger.put_triggers(replace(ledger.trigger_records[name], run=partial_run))

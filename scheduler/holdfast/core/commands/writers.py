@@ -42,6 +42,7 @@ def require_confirmation(
 def confirm_stopped(ledger: Ledger, instance: str, writers: Sequence[PossibleWriter]) -> str:
     """Store in the tasks' records that these writers have stopped, and return the reply."""
     for writer in writers:
+        # `writer.retired` is None if the tasks are in the instance's current record.
         if writer.retired is None:
             ledger.put_pod(_with_tasks_confirmed(ledger.pods[writer.pod], writer))
         else:

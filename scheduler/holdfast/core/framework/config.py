@@ -37,7 +37,7 @@ class Framework:
     records_repository: str = ""
     """The name of the backup repository for copies of the scheduler's records; "" for none."""
     runtimes: tuple[str, ...] = ()
-    """The runtimes that the scheduler serves for download, each as NAME-VERSION."""
+    """The software packages that the scheduler serves to tasks, each as NAME-VERSION."""
 
     @property
     def policy(self) -> Policy:

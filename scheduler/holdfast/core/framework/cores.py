@@ -3,7 +3,10 @@
 Each service has a *core*, which makes the decisions for that service. In one *step* a core takes
 the events in its inbox and returns *effects*: writes to ZooKeeper, calls to Mesos, replies and log
 lines. `FrameworkScheduler` and `ServiceHosting` run the cores only through this module, so that the
-framework's summaries of each service are refreshed after every step.
+framework's summaries of each service, such as its roles, are refreshed after every step.
+
+An update of a service creates a new core, which has missed all earlier events. So this module also
+keeps the latest events that are still in force, such as the subscription, and replays them.
 """
 
 from collections.abc import Iterable, Sequence
@@ -45,6 +48,7 @@ class CoreRunner:
         self._echo = echo
         """Tracks up to what time each service has processed all status updates of the master."""
         self._implicit_reconciliation = implicit_reconciliation
+        """Drops a service's RECONCILE for all tasks if another service has already sent one."""
         self.subscription: ev.Subscribed | None = None
         """The event that began the current subscription. None while there is no subscription."""
         self.last_shortage: ev.ShortageChanged | None = None
@@ -54,7 +58,7 @@ class CoreRunner:
         self.last_backlog: ev.Backlog | None = None
         """The last period in which events of the master waited unread."""
         self.record_checks = RecordChecks()
-        """Which services have yet to check their records against Mesos."""
+        """Which services have yet to search Mesos for tasks and volumes that their records lack."""
         self.has_pending_failed_calls = False
         """Whether a core that ran in this step has a failed ACCEPT that may still reach the master.
         The framework resets this before each step."""
@@ -79,7 +83,7 @@ class CoreRunner:
         """Forget a service that has been uninstalled."""
         self._services.remove(name)
         self._inboxes.forget(name)
-        self._echo.on_caught_up(name)
+        self._echo.on_caught_up(name)  # nothing must wait for its unprocessed events
         self._implicit_reconciliation.on_service_removed(name)
         self.record_checks.forget(name)
         self._drills.forget(name)
@@ -94,6 +98,7 @@ class CoreRunner:
             text = f"there is no service {command.service!r}; nothing was changed"
             self._outbox.refuse(command, text, CommandOutcome.NOT_FOUND)
         elif isinstance(command, cmd.SetLeader):
+            # The operator names the instance that gets an endpoint's clients. No core is involved.
             self.collect_effects(service, service.set_leader(command, now))
             # Force a step of the service, so that the change is stored before the reply is sent.
             self._inboxes.put(service.name, ev.Tick(), urgent=True)
@@ -104,6 +109,7 @@ class CoreRunner:
 
     def _why_refused(self, command: cmd.Command) -> str | None:
         """Return a reason against the command that the service's core cannot know, or None."""
+        # The *signer* is the certificate authority, which all services share.
         signer = self.last_shortage.shortage.signer if self.last_shortage else None
         reason = why_command_harms_others(self._services.ledgers, command, signer)
         if reason is not None:
@@ -116,10 +122,12 @@ class CoreRunner:
     def step(self, service: HostedService, events: Sequence[ev.Event], now: float) -> None:
         """Let the service take one step with `events`, which must be all events in its inbox."""
         backlog = self.last_backlog
+        # If events have waited unread since the core's last step, the core must learn that first.
         if backlog is not None and backlog.until > service.last_step_at:
             events = [backlog, *events]
         self._echo.on_caught_up(service.name)
-        # Other services may have changed while a command waited in the core. So check it again.
+        # A command can wait in the core for several steps. Other services may have changed
+        # meanwhile, so check again that it harms none of them.
         service.core.refuse_deferred_commands(self._why_refused)
         effects = list(service.step(events, now))
         self.record_checks.update(service.name, service.ledger.observed.unrecorded)

@@ -34,7 +34,8 @@ from holdfast.service.model import Goal, ServiceSpec
 class _RecordsWithNewDefinition:
     """The records of an existing service, combined with the new definition of another service.
 
-    A volume counts as fenced only if the new definition does not deny that either.
+    `unfenced_volumes` accepts this in place of a service's records. It then also reports a volume
+    that the existing service calls fenced, but the new definition does not.
     """
 
     service: ServiceSpec
@@ -57,8 +58,11 @@ def sharing_warning(spec: ServiceSpec, services: Mapping[str, StoredService]) ->
 def why_second_writer(spec: ServiceSpec, services: Mapping[str, StoredService]) -> str | None:
     """Return why `spec` is refused as a second writer of a volume, or None if it is no such writer.
 
-    `services` are the existing services by name. A volume that the service has already does not
-    block the service's update, unless the volume allows only one writer.
+    `services` are the existing services by name. There are two kinds of conflict:
+
+    1. Another service's definition names the same volume, and the volume allows only one writer.
+    2. A task of another service may still write to a volume that its definition no longer names.
+       In an update, only the volumes that `spec` adds are checked for this.
     """
     wanted_volumes = _writable_volumes_of(spec)
     conflicts: list[str] = []
@@ -101,7 +105,11 @@ def _writable_volumes_of(spec: ServiceSpec) -> set[str]:
 def _describe_writers(
     other: StoredService, new_spec: ServiceSpec, wanted_volumes: set[str]
 ) -> Iterator[str]:
-    """Yield a message for each instance of `other` that may write to a volume it should leave."""
+    """Yield a message for each instance of `other` that may write to one of `wanted_volumes`.
+
+    Such an instance either may be writing now, or has stopped but may be restarted with its old
+    definition, which still names the volume.
+    """
     combined = _RecordsWithNewDefinition(new_spec, other.configs, other.pods, other.retired)
     # The volumes that the other service's definition still names are shared on purpose.
     shared_volumes = _writable_volumes_of(other.service) if other.uninstalling is None else set()
@@ -113,6 +121,7 @@ def _describe_writers(
             volumes |= unfenced_volumes(other, pod, task) | unfenced_volumes(combined, pod, task)
         return volumes & wanted_volumes
 
+    # Check the current instances, and the last record of each instance on a retired reservation.
     instances: list[tuple[Pod, Retired | None]] = [(pod, None) for pod in other.pods.values()]
     instances += [(retired.former_record, retired) for retired in other.retired.values()]
     for pod, retired in instances:
@@ -139,6 +148,7 @@ def _describe_writers(
                     f" {command}"
                 )
         elif retired is None:
+            # Nothing writes now. But recovery may restart the tasks of a current instance.
             relaunched_tasks = _tasks_after_recovery(other, pod)
             volumes = wanted_volumes_written_by(pod, relaunched_tasks) - shared_volumes
             if volumes:
@@ -156,7 +166,7 @@ def _tasks_after_recovery(records: StoredService, pod: Pod) -> Iterator[Task]:
     """
     count_by_type = {pod_spec.type: pod_spec.count for pod_spec in records.service.pods}
     if records.uninstalling is not None or pod.index >= count_by_type.get(pod.type, 0):
-        return
+        return  # the instance is being removed, so nothing restarts it
     for task in pod.tasks:
         task_specs = records.configs[task.config_id].pod(pod.type).tasks
         if any(spec.name == task.name and spec.goal is Goal.RUNNING for spec in task_specs):
@@ -173,6 +183,7 @@ def _command_to_confirm_stop(
     if records.uninstalling is not None:
         return forget_host_command(host)
     if retired is not None:
+        # If the instance's successor waits for these tasks, its restart takes the confirmation.
         if any(writer.retired == retired.id for writer in unreachable_writers(records, pod.name)):
             return f"`holdfast pod restart {pod.name} --confirm {pod.name}:stopped`"
         return f"`holdfast volumes forget {retired.reservation.resource_id}`"

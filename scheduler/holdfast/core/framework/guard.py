@@ -6,7 +6,10 @@ the framework checks these rules before it passes on a definition (a svc.yml) or
 - No service has the task ids, DNS names or other derived names of another service.
 - Two services share a Mesos role only if both definitions declare the role.
 - No service is so large that it stalls the others.
+- No service takes an external (Docker or CSI) volume to which another one may still write.
 - No command kills a task, or destroys a volume or a backup, that another service uses.
+- No new service begins with a backup that is being deleted.
+- The shared certificate authority is not rotated while another service has outdated certificates.
 
 Each `why_...` function returns a message for the operator, or None if it has no objection.
 """
@@ -62,9 +65,8 @@ def why_definition_refused(
 ) -> str | None:
     """Return why the framework refuses `spec` as the new or updated definition of service `name`.
 
-    `services` are the existing services by name. `ending` is True while the framework is being
-    uninstalled. `candidates` are the services that have one of the `exclusive_names` of `spec`, if
-    the caller knows them. Only their names are then compared.
+    `services` are the existing services by name. `candidates` only saves time: it has the services
+    that share one of the `exclusive_names` of `spec`. With None, all services are compared.
     """
     existing = services.get(name)
     if existing is not None and existing.uninstalling is not None:
@@ -75,7 +77,8 @@ def why_definition_refused(
     if problems := beyond_limits(spec, old_spec):
         return f"{name} is too large: {problems[0]}. Nothing was changed"
 
-    # A derived name that stored services already share does not block their updates.
+    # A *derived* name is made from the service's name, such as its DNS domain. Only those that the
+    # definition adds are checked, so that an existing clash does not block every update.
     new_names = derived_names(spec)
     if old_spec:
         new_names -= derived_names(old_spec)
@@ -102,6 +105,7 @@ def why_backups_unusable(
     ledgers: Mapping[str, Ledger], command: DefineService, now: float
 ) -> str | None:
     """Return why a new service cannot begin with its backups: a service is deleting one of them."""
+    # `sources` has, by instance, the backup that the instance begins with.
     backup_ids = [source.snapshot for source in command.sources.values()]
     for ledger in ledgers.values():
         reason = why_being_deleted(ledger, backup_ids, now)
@@ -119,6 +123,7 @@ def why_command_harms_others(
     """
     if isinstance(command, RotateCertificates):
         return _why_rotation_waits(ledgers, command, signer)
+    # With `failure`, the command deletes nothing: it only records that a deletion has failed.
     if isinstance(command, DeleteBackup) and not command.failure:
         for name, ledger in ledgers.items():
             if name == command.service:

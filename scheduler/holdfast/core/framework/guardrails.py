@@ -43,7 +43,8 @@ class FrameworkPolicy:
     def __init__(self, stored: Stored) -> None:
         """Read the stored copy from the framework's records. Raises BadRecord."""
         self.in_force = WITHOUT_POLICY
-        """The policy that applies, with the problem of the current file if that is refused."""
+        """The policy that applies. Its `site` has the parsed rules, and its `file` is None without
+        a policy. Its `file_problem` says why the current file is refused, if it is."""
         self._stored_text = stored_policy(stored)
         """The policy as ZooKeeper has it. None if none is stored."""
 
@@ -92,7 +93,9 @@ def why_policy_forbids(
 ) -> str | None:
     """Return why the site policy forbids a new service. None if it does not, or the service exists.
 
-    The API has made the same check, but the policy may have changed since then.
+    The API has made the same check, but the policy may have changed since then. `policy` has all
+    rules for a definition: `site` is the site policy, and `records` names the backup repository
+    that gets copies of the scheduler's records.
     """
     if spec.name in services or policy.site is None:
         return None

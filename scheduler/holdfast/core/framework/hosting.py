@@ -7,7 +7,8 @@ out in each step.
 
 Each service has its own *ledger* (its records) and *core* (which makes its decisions), and knows
 nothing of the other services. So this module makes the checks that involve several services. It
-also applies the *site policy*: the file of `--policy`, which limits where data may go.
+also applies the *site policy*: the file of `--policy`, which gives each service a *data class*, and
+limits where the data of each class may go.
 """
 
 from dataclasses import replace
@@ -76,6 +77,7 @@ class ServiceHosting:
     def set_site_policy(self, policy: PolicyInForce, may_store: bool) -> None:
         """Put the policy in force. `may_store` is False while the framework is uninstalled."""
         self._outbox.effects += self._site_policy.put_in_force(policy)
+        # Warn of entries in the policy that look like a mistyped name of a service.
         self._outbox.effects += self._site_policy.near_miss_warnings(self._services, self._services)
         self.admission_policy = replace(self._scheduler_policy, site=policy.site)
         self._data_classes_are_current = False
@@ -87,8 +89,8 @@ class ServiceHosting:
     ) -> HostedService:
         """Create and register the service of this ledger. `stored` are the service's records.
 
-        The definition comes from `hosted` if an operator has added the service. For the single
-        service of a framework, it comes from the `start` of this scheduler.
+        If an operator has added the service, `hosted` has the text of its svc.yml. For the single
+        service of a framework, `start` has the svc.yml that this scheduler was started with.
         """
         ledger.policy = self._site_policy.in_force
         service = HostedService(
@@ -116,8 +118,8 @@ class ServiceHosting:
             if service is not None:
                 self._cores.process_inbox(service, now)
                 if service.core.has_pending_failed_calls:
-                    # A failed launch with the old definition may still reach the master. The
-                    # request waits until that is ruled out.
+                    # An ACCEPT has failed, but may still reach the master and launch tasks. The
+                    # update would replace the core that tracks this, so the request waits.
                     self.pending_requests.append(request)
                     continue
 
@@ -146,6 +148,7 @@ class ServiceHosting:
             text = f"{command.spec.name} exists already. Only a new service {feature}"
             self._outbox.refuse(command, f"{text}. Nothing was changed")
         else:
+            # Warn if another service's definition names the same external volume.
             warning = sharing_warning(command.spec, self._services.ledgers)
             self._cores.collect_effects(service, service.on_update_command(command, now, warning))
 
@@ -155,6 +158,7 @@ class ServiceHosting:
         begin_from_backups(ledger, command.sources)  # the backups to restore into the new instances
         if command.adopts:  # it takes over the running instances of dcos-commons or Marathon
             ledger.put_adoption(Adoption(since=now))
+        # The new service must also avoid the hosts that are in maintenance.
         maintenance_warning = copy_closed_hosts(ledger, self._services.ledgers.values())
         service = self.add_service(ledger, command.hosted, {}, None)
         volume_warning = sharing_warning(command.spec, self._services.ledgers)
@@ -168,6 +172,7 @@ class ServiceHosting:
         """Return the first reason why the framework refuses the definition, or None."""
         spec = command.spec
         ledgers = self._services.ledgers
+        # Only the services that have one of its roles or names can conflict with the definition.
         candidates = self._services.using_any_name(exclusive_names(spec, required_roles(spec)))
         return (
             why_definition_refused(command.hosted.name, spec, ledgers, is_uninstalling, candidates)
@@ -209,7 +214,8 @@ class ServiceHosting:
         These are which of its backups other services are restoring, and all data classes.
         """
         services = self._services
-        # One more round after the last restore releases the backups that it needed.
+        # A service must not delete a backup that another one is restoring. Share once more after
+        # the last restore has ended, so that its backups may be deleted again.
         if services.restoring or self._had_restores:
             self._had_restores = bool(services.restoring)
             share_needed_backups(services.ledgers)

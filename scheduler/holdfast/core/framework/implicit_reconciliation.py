@@ -53,8 +53,8 @@ class ImplicitReconciliation:
         """Return whether the service's call may be sent. If so, record it as sent.
 
         With few services every call is sent. With many, one call in each period is enough. The
-        exception is a service to which a stray task may belong: the task's status may have arrived
-        before the service was added, so the service needs that status again.
+        exception is a service whose prefix is in the id of a *stray* task, which no service has
+        claimed. That status may have arrived before the service was added, so it is needed again.
         """
         now = service.last_step_at
         is_due = self._last_sent_at is None or now - self._last_sent_at >= self._period_seconds
@@ -65,7 +65,10 @@ class ImplicitReconciliation:
         return False
 
     def on_call_failed(self) -> list[str]:
-        """Return the services that wait for the answer to the failed call, and allow a new call."""
+        """Return the services that wait for the answer to the failed call, and allow a new call.
+
+        These services start nothing until they know of all tasks that their records may lack.
+        """
         waiting_services = [
             name
             for name, ledger in self._services.ledgers.items()

@@ -22,12 +22,13 @@ STEP_SECONDS = 1.0
 """How long after its last step a service without events takes the next step."""
 
 FEW_SERVICES = 20
-"""Up to this many services, each general event wakes all services, and none counts as quiet."""
+"""Up to this many services, no work is saved: an event that names no service wakes all of them, and
+each service steps every `STEP_SECONDS`."""
 
 QUIET_SECONDS = 4.0
 """Replaces `STEP_SECONDS` for a *quiet* service: one of many, whose instances all run and which has
-nothing to do. It must stay below `PAUSE_SECONDS` in `tasks/readiness.py`. After a gap of that
-length, a core assumes that it has missed events."""
+nothing to do. It must stay below `PAUSE_SECONDS` in `tasks/readiness.py`, because a core that has
+not stepped for that long assumes that it has missed events."""
 
 ROUNDING_SECONDS = 1e-6
 """A step is scheduled this much earlier, so that a rounding error cannot delay it by a tick."""
@@ -48,6 +49,7 @@ class Inboxes:
         """Whether services can be added. If not, the single service gets every event."""
         self._services = services
         self._recipients = EventRecipients(services)
+        """Finds the services that an event about an agent, offer, volume or task concerns."""
         self._events: dict[str, list[ev.Event]] = {}
         """The events that wait for each service's next step."""
         self._woken: set[str] = set()
@@ -55,8 +57,8 @@ class Inboxes:
         self._run_queue: dict[str, None] = {}
         """The due services in the order in which they will step. The dict is an ordered set."""
         self._urgent: set[str] = set()
-        """The services that step regardless of `MAX_WORK`, because they have a command. A command
-        was checked against the current state of other services, so it must not wait."""
+        """The services that step regardless of `MAX_WORK`, because they have a command. The command
+        was just checked to harm no other service, and that check would be outdated after a wait."""
         self._with_queued_offers: set[str] = set()
         """The services whose waiting events include offers."""
         self._quiet: set[str] = set()
@@ -113,6 +115,8 @@ class Inboxes:
                 self._put_and_wake([recipients.holder_of_offer(offer_id)], event)
             case ev.AgentFailed():
                 self._distribute_failure(event)
+            # An agent has said what it supports. A quiet service has nothing to launch, so it can
+            # wait.
             case ev.AgentInspected():
                 self._put_without_waking(services, event)
                 self._woken.update(services.keys() - self._quiet)
@@ -168,7 +172,8 @@ class Inboxes:
             return False
         if work_so_far <= MAX_WORK // 2 or len(self._services) <= FEW_SERVICES:
             return True
-        # The launches of a first deployment can fill a step by themselves.
+        # The step is more than half full. A new service with offers may launch enough to fill a
+        # step by itself, so it waits for the next one.
         service = self._services[name]
         return not (self._has_offers(service) and service.is_in_first_deployment)
 

@@ -6,6 +6,9 @@ where KEY is derived from the service's name. A path without a key belongs to th
 
 Opening a service makes its *ledger*: the service's records in memory. A service that an operator
 has added also has a `Hosted` record, with the text of its svc.yml.
+
+The module also makes three sets of writes: those of a new leading scheduler, the deletions of what
+a crash has left of a removed service, and all records after a rebuild of lost records.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -79,7 +82,8 @@ def open_services(
 
     `single_spec` is None for a framework of many services. Otherwise it is the definition that the
     scheduler was started with, which is used only if the records have no definition yet.
-    `framework_uninstall` is None unless the framework is being uninstalled.
+    `framework_uninstall` is None unless the framework is being uninstalled. It is `deregistering`
+    once all reservations are released.
 
     Raises BadRecord. Raises ServiceError if a svc.yml must be parsed again and is no longer valid.
     """
@@ -97,6 +101,7 @@ def open_services(
             spec = stored_target(records) or _initial_definition(single_spec, hosted, framework)
             if framework_uninstall is not None and framework_uninstall.deregistering:
                 # The service has no reservations any more, and some records may be deleted already.
+                # So ignore its records, and open an empty ledger that writes nothing.
                 ledger = open_ledger({}, spec, ids)
                 ledger.prepare_for_wipe(framework_uninstall)
             else:
@@ -106,6 +111,7 @@ def open_services(
 
         if ledger.uninstalling is None:
             if framework_uninstall is not None:
+                # The uninstall of the framework includes that of each service.
                 ledger.put_uninstalling(Uninstalling(framework_uninstall.at))
             elif hosted is not None and not _has_been_placed(ledger):
                 # Until its first placement, a service follows the framework's default region.
@@ -114,7 +120,7 @@ def open_services(
 
 
 def new_records(ids: FrameworkIds, ledgers: Iterable[Ledger]) -> list[tuple[str, Record | None]]:
-    """Return the path and data of all records for new ledgers, as a rebuild of records makes them.
+    """Return the path and data of all records of new ledgers, which were rebuilt after a loss.
 
     The framework id comes last. Many records take several transactions, and as long as the id is
     missing, no scheduler mistakes a part of the records for all of them.

@@ -65,7 +65,8 @@ class FrameworkOutbox:
         self._current_calls: _CallsOfStep = []
         """The services' calls since the last `begin_step`."""
         self._earlier_calls: deque[_CallsOfStep] = deque(maxlen=MAX_BACKGROUND_STEPS)
-        """The calls of earlier steps, the newest step first. A failure can be reported so late."""
+        """The calls of earlier steps, the newest step first. Calls are sent in the background, so a
+        failure can be reported up to `MAX_BACKGROUND_STEPS` steps later."""
 
     def add(self, service: HostedService, effects: Iterable[ef.Effect]) -> None:
         """Add a service's effects, adapted to the framework that it shares with other services."""
@@ -75,6 +76,7 @@ class FrameworkOutbox:
                 case ef.Write():
                     full_path = service.register_write(effect)
                     self.writes[full_path] = effect.data
+                # An answered command. The framework's journal keeps a copy of some commands.
                 case ef.Journalled():
                     command = replace(effect, service=name)
                     if self._journal is not None:
@@ -89,8 +91,10 @@ class FrameworkOutbox:
                     roles = tuple(role for role in service.roles if role not in still_wanted)
                     if roles:
                         self.add_call(ef.Suppress(roles), name)
+                # Shorten the filter if another service wants the offers of a shared role.
                 case ef.Accept() | ef.Decline() if self._services.roles_wanted_by_others(service):
                     self.add_call(replace(effect, refuse_seconds=SHARED_ROLE_REFUSE_SECONDS), name)
+                # The master takes one answer for the framework: yes only if all services say yes.
                 case ef.AcceptInverse() | ef.DeclineInverse():
                     voters = self._services.not_uninstalling()
                     self.effects += self._votes.vote(name, effect, voters)

@@ -8,12 +8,13 @@ So steps may overlap. The engine still stores and sends them in order, and store
 it sends the step. But the core learns of a failed call some steps later. Three rules make that
 delay harmless:
 
-1. A step may be stored and sent in the background only if it takes back no offer, destroys nothing,
-   and changes nothing outside ZooKeeper and the master (`may_finish_in_background`).
+1. A step may be stored and sent in the background only if it destroys nothing, changes nothing
+   outside ZooKeeper and the master, and does not decline the offers of a failed call
+   (`may_finish_in_background`).
 2. A later step may run ahead only if none of its events depends on whether an earlier call has
    succeeded (`may_run_ahead`).
-3. After a launch has failed, no queued call asks the master about its tasks, because the launch may
-   still arrive (`without_doubted_tasks`).
+3. An ACCEPT that has failed, as by a timeout, may still reach the master. Its tasks are *doubted*,
+   and are removed from the KILL and RECONCILE calls that wait to be sent (`without_doubted_tasks`).
 """
 
 from collections.abc import Collection, Iterable
@@ -104,10 +105,12 @@ def may_run_ahead(events: Iterable[ev.Event], implicit_reconcile_is_queued: bool
 def _depends_on_earlier_call(status: TaskStatus, implicit_reconcile_is_queued: bool) -> bool:
     """Return whether the status would mislead the core if an earlier call has failed."""
     if status.task_id.endswith(SENTINEL_SUFFIX):
-        # The core reconciles this made-up task after an implicit reconciliation. The answer means
-        # that all tasks have been reported, but only if the implicit reconciliation has succeeded.
+        # The core reconciles this made-up task right after an implicit reconciliation. The master
+        # answers in order, so this answer means that all tasks have been reported. But that is
+        # true only if the implicit reconciliation has succeeded, which is not known while queued.
         return implicit_reconcile_is_queued
-    # This is the master's answer that it lacks the task. A failed launch may still bring the task.
+    # GONE without a uuid is the master's answer that it lacks the task. If the task's ACCEPT has
+    # failed, it may still arrive, so the core must learn of that failure first.
     return status.uuid is None and status.state is TaskState.GONE
 
 

@@ -45,6 +45,7 @@ class EventRecipients:
         name = service.name
         ledger = service.ledger
         if name not in self._bit_by_service:
+            # Without free bits, the N services use the lowest N bits, so the next bit is unused.
             bit = self._free_bits.pop() if self._free_bits else 1 << len(self._bit_by_service)
             self._bit_by_service[name] = bit
             self._add_known_agents(name, ledger.index.agents_with_reservations())

@@ -31,7 +31,7 @@ class RecordChecks:
         if search.can_confirm_records:
             self.forget(name)
         else:
-            self._unconfirmed[name] = search.wakes_at
+            self._unconfirmed[name] = search.wakes_at  # when its wait for offers ends
 
     def forget(self, name: str) -> None:
         self._unconfirmed.pop(name, None)

@@ -14,6 +14,9 @@ decisions. The cores know nothing of each other. This module routes the events t
 
 The framework itself handles the subscription, UPDATE_FRAMEWORK, the tasks and offers that belong to
 no service, the removal of uninstalled services, and its own uninstall.
+
+Routed events wait in the service's *inbox* until its core steps. The *outbox* merges the effects of
+all cores. A service *gives up* a task or reservation by dropping its record on purpose.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -112,8 +115,9 @@ class FrameworkScheduler:
         - `uninstall` begins the uninstall of all services, and then of the framework.
         - `sources` has, by instance, the backups that a new single service begins with. With
           `adopts`, that service takes over the instances of dcos-commons or Marathon instead.
-        - `policy` is the operator's policy, from the file of `--policy`.
-        - `handover` is the previous leader's evidence that the records are current, if any.
+        - `policy` is the operator's file of `--policy`, which limits where data may go.
+        - `handover` is the previous leader's evidence that the records are current, if any. Without
+          it they might be an old copy, so each service first checks them against Mesos' offers.
 
         Raises BadRecord, and ServiceError if an accepted svc.yml can no longer be parsed.
         """
@@ -131,7 +135,9 @@ class FrameworkScheduler:
         self._failed_calls = FailedCalls()
         """Declines the offers of failed calls that no service is responsible for."""
         self._strays = StrayTasks(stored)
+        """Handles the tasks that belong to no service."""
         self._registration = FrameworkRegistration()
+        """Decides when UPDATE_FRAMEWORK is sent."""
         self._echo = Echo()
         """Reconciles a made-up task on request. The master's answer, the *echo*, proves that all
         earlier status updates have arrived. Services need that proof before they stop a task."""
@@ -141,11 +147,13 @@ class FrameworkScheduler:
         services = HostedServices()
         self._services = services
         self._votes = InverseOfferVotes()
+        """Combines the answers of all services to an inverse offer into one."""
         self._journal = FrameworkJournal(stored)
         """The operators' commands that outlast their service."""
         self._reconciliation = ImplicitReconciliation(
             services, self._strays, core_settings.reconciliation_seconds
         )
+        """Keeps the services from each sending the same RECONCILE for all tasks."""
         self._outbox = FrameworkOutbox(
             services,
             self._votes,
@@ -166,22 +174,25 @@ class FrameworkScheduler:
         self._uninstall = FrameworkUninstall(stored, hosts_many)
         if uninstall:
             self._uninstall.begin(now, nothing_stored=not stored)
-        if self._uninstall.record is None:
+        if self._uninstall.record is None:  # no uninstall has begun
             self._outbox.writes.update(writes_of_new_leader(stored, scheduler, hosts_many))
         if hosts_many and not self._uninstall.is_deregistering:
+            # A crash may have left some records of a removed service.
             self._outbox.writes |= leftover_deletions(stored)
 
         def make_core(ledger: Ledger, errors: Sequence[str], memory: CoreMemory | None) -> Core:
             return Core(ledger, settings, new_id, errors, core_settings, self._echo, memory)
 
-        clashes = NameClashes(settings.domains)
+        clashes = NameClashes(settings.domains)  # finds the DNS names that two services share
         self._views = ServiceViews(services, self._drills, clashes)
         self._hosting = ServiceHosting(
             stored, services, self._cores, self._outbox, clashes, make_core, framework.policy
         )
+        """Adds services, and updates their definitions (their svc.yml)."""
         self._hosting.set_site_policy(policy, may_store=self.may_launch)
         self._open_services(stored, sources, adopts, handover, now)
         self._discipline = OfferDiscipline(services, limit, stored)
+        """Applies `limit`: the new services beyond it get no offers yet."""
         self._offer_router = OfferRouter(services, self._discipline)
         self._hosting.check_changed_definitions()
 
@@ -195,6 +206,7 @@ class FrameworkScheduler:
     ) -> None:
         """Create each service from its records. The parameters are those of `__init__`."""
         start = self._start
+        # A *pin* is the digest to which the name of a container image was resolved.
         single_spec = with_pins(start.definition, start.images.pins) if start else None
         for ledger, hosted, records in open_services(
             stored, self._config, single_spec, self._ids, self._uninstall.record
@@ -215,6 +227,12 @@ class FrameworkScheduler:
         """Route the events, step the services that are due, and return the effects, writes first.
 
         `now` is in seconds since the epoch. A service without events also steps regularly.
+
+        1. Put each event into the inboxes of the services that it concerns.
+        2. Step the cores that are due.
+        3. Do the framework's own work: add and update services, run drills, choose the new services
+           that may deploy, and advance uninstalls.
+        4. Decline the offers of failed calls again, and ask for an echo if a service wants one.
         """
         outbox = self._outbox
         self._cores.has_pending_failed_calls = False
@@ -329,7 +347,10 @@ class FrameworkScheduler:
         return self._inboxes.has_due_services
 
     def wakes_at(self, now: float) -> float:
-        """Return when a step is needed even without an event; `inf` if the regular tick will do."""
+        """Return when a step is needed even without an event; `inf` if the regular tick will do.
+
+        That is when a service stops waiting for the offers against which it checks its records.
+        """
         return self._cores.record_checks.wakes_at(now)
 
     @property
@@ -386,7 +407,7 @@ class FrameworkScheduler:
                 | ev.DrillSiteChanged()
             ):
                 self._drills.enqueue(event)
-            case ev.RoleAnswered():  # an instance has said whether it is the primary; no Mesos role
+            case ev.RoleAnswered():  # whether an instance is the primary; this is no Mesos role
                 service = self._services.get(event.service)
                 if service is not None:
                     self._cores.collect_effects(service, service.on_role_answered(event, now))
@@ -405,7 +426,8 @@ class FrameworkScheduler:
             case ev.FrameworkRemoved():
                 self._on_framework_removed()
             case ev.Backlog():
-                self._cores.last_backlog = event  # each service gets it with its next step
+                # Events of Mesos have waited unread. Each service learns that with its next step.
+                self._cores.last_backlog = event
             case _:
                 self._on_general_event(event)
 
@@ -424,6 +446,7 @@ class FrameworkScheduler:
                 self._cores.subscription = None
                 self._failed_calls.clear()
                 self._votes.clear()
+            # The secrets or certificates that tasks can get have changed. New cores need this, too.
             case ev.ShortageChanged():
                 self._cores.last_shortage = event
             case ev.PolicyRead(policy):
@@ -468,7 +491,12 @@ class FrameworkScheduler:
         self._outbox.effects += effects
 
     def _on_call_failed(self, event: ev.CallFailed, now: float) -> None:
-        """Pass the failure to the services that it concerns, or handle it for the framework."""
+        """Pass the failure to the services that it concerns, or handle it for the framework.
+
+        1. Messages to executors, echoes and answers to inverse offers each have their own retry.
+        2. Any other call of a service goes back to that service.
+        3. The framework handles the remaining calls itself.
+        """
         call = event.call
         if isinstance(call, ef.TellExecutor):
             return  # the message is repeated anyway, until the executor's report confirms it
@@ -507,11 +535,12 @@ class FrameworkScheduler:
         uninstalling = [services[name] for name in services.oldest_first(services.uninstalling)]
         if uninstalling and self._start is not None:
             self._uninstall.begin(now)  # the framework ends with its single service
-        if self._uninstall.record is None:
+        if self._uninstall.record is None:  # the framework itself stays
             for service in uninstalling:
                 self._remove_if_finished(service, now)
             return
 
+        # The framework is being uninstalled. It sends TEARDOWN once all services are finished.
         service_states = [service.ledger.uninstalling for service in services.values()]
         self._outbox.effects.extend(self._uninstall.step(service_states, self._is_subscribed, now))
         awaits_teardown = self._uninstall.is_deregistering and not self._uninstall.is_done
@@ -535,9 +564,11 @@ class FrameworkScheduler:
         self._cores.collect_effects(service, service.core.finish_uninstall())
         text = "uninstalled: no reservations are left, and the records are deleted"
         outbox.effects.append(ef.Log(text, name))
+        # A task that the service has given up may still turn up, and must then be killed.
         outbox.writes |= self._strays.add_given_up_ids(service.ledger.given_up)
-        # The order of the deletions matters. Updating an existing key would keep its old position
-        # in the dict, so the earlier writes to these paths are dropped first.
+        # The deletions are in an order that survives a crash between two transactions. Updating an
+        # existing key would keep its old position in the dict, so earlier writes to these paths
+        # are dropped first.
         deletions = service.record_deletions()
         other_writes = {path: data for path, data in outbox.writes.items() if path not in deletions}
         outbox.writes = other_writes | deletions

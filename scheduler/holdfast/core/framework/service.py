@@ -12,7 +12,11 @@ An update has one of two causes:
   a *start*. This may be the leading scheduler itself, or a standby.
 
 Each update adds a *revision* to the service's history. The revision's *recipe* has the svc.yml and
-its variables, for a later rollback. *Settings* are the values of the variables in svc.yml.
+its variables, for a later rollback. *Settings* are the values of the variables in svc.yml. They
+come from a scheduler's environment, or from `holdfast update start -o NAME=VALUE`.
+
+Two more things outlive the cores, and so are kept here: which instance leads each endpoint, and
+which shell commands of svc.yml are trusted to run on the scheduler's machine.
 
 Most methods are generators of *effects* (writes, calls to Mesos, replies and log lines). They do
 their work only while `cores.py` reads the effects.
@@ -77,7 +81,8 @@ that the previous core hands over, if there was one."""
 class _PostponedStart(NamedTuple):
     """A start that was refused because it asks again for an instance that is being removed.
 
-    Its update is tried again once the instance is gone.
+    For example, `count` went from 3 to 2, `db-2` is handing its data to the others, and this start
+    has a `count` of 3 again. Its update is tried again once the instance is gone.
     """
 
     start: SchedulerStart
@@ -111,11 +116,14 @@ class HostedService:
         self._events_for_new_core = events_for_new_core
         """Returns the earlier events that a new core needs, such as the current subscription."""
         self._scheduler_name = start.scheduler if start else ""
+        """This scheduler's name; "" in a framework of many services."""
         self._history = RevisionHistory(stored)
+        """The service's revisions."""
 
         stored_settings = None
         if start is not None and start.stands_in:
-            # The scheduler has refused its own svc.yml, and runs the stored definition instead.
+            # The scheduler has refused its own svc.yml, and the stored definition stands in for it.
+            # Such a start must update nothing, so it counts as no start at all.
             start = None
             stored_settings = self._history.settings_of(ledger.target_id)
         self._own_start = start
@@ -133,7 +141,8 @@ class HostedService:
         """The commands in this scheduler's svc.yml."""
         self._stored_command_ids = stored_file_commands(stored)
         """The trusted commands as they were last written."""
-        # Compute this before the new start replaces the stored one, whose file may be the target.
+        # This reads the files of the stored starts. It must come before `_process_own_start`, which
+        # overwrites this scheduler's previous start: the target may come from that start's file.
         self._trusted_command_ids = trusted_command_ids(self._stored_command_ids, ledger)
 
         self._leaders = EndpointLeaders(ledger, stored)
@@ -143,6 +152,7 @@ class HostedService:
         self._view: View | None = None
         """The cached snapshot for the API. None if it must be built again."""
         self._settings = KeptSettings(ledger, stored, start, stored_settings)
+        """Stores the settings that the target was made with."""
         self._unreported_results: list[SchedulerStartResult] = []
         """The results of starts that are not yet in the log and in the journal of commands."""
         self._process_own_start(stored)
@@ -163,11 +173,15 @@ class HostedService:
             self._unreported_results.append(SchedulerStartResult(defaults_warning, warning=True))
 
     def _hidden_defaults_warning(self, start: SchedulerStart) -> str:
-        """Return a warning if svc.yml has a new default that a set value overrides; else ""."""
+        """Return a warning if svc.yml has a new default that a set value overrides; else "".
+
+        For example, the operator raises the default of MEM in the file, but the scheduler's
+        environment also sets MEM. The edit then has no effect.
+        """
         revisions = self._history.revisions
         if not revisions or not start.yaml:
             return ""
-        last_source = unpack_source(revisions[-1].recipe)
+        last_source = unpack_source(revisions[-1].recipe)  # its svc.yml and variables, if known
         if last_source is None or start.settings is None:
             return ""
         last_yaml, _ = last_source
@@ -184,7 +198,14 @@ class HostedService:
         )
 
     def _open_history(self, is_new_service: bool) -> None:
-        """Make the history end with a revision of the target, with the best available recipe."""
+        """Make the history end with a revision of the target, with the best available recipe.
+
+        This scheduler's own svc.yml is the best recipe, if it yields exactly the target. Then:
+
+        1. A new service gets its first revision.
+        2. A target that the history lacks, as one from an earlier release, is added.
+        3. Otherwise the last revision takes this scheduler's file, which may be newer.
+        """
         target = self.ledger.service
         target_id = self.ledger.target_id
         start = self._own_start
@@ -203,6 +224,7 @@ class HostedService:
         elif not self._history.ends_with(target_id):
             self._history.add(target_id, recipe, CAUSE_FOUND_RUNNING)
         elif start and recipe.yaml:
+            # Keep the revision's note on which earlier changes it has undone.
             self._history.set_latest_recipe(replace(recipe, undone=self._history.undone))
 
     def _recipe_of_target(self, source: Hosted | None, settings: PresentSettings | None) -> Recipe:
@@ -210,7 +232,8 @@ class HostedService:
         target = self.ledger.service
         if source is None or not source.yaml:
             if settings is not None:
-                # A later reader of the recipe may not have this scheduler's secret values.
+                # Secret values are not stored. `at_hand` says that the scheduler's own variables
+                # have them, which may not be true for a later reader of the recipe.
                 settings = replace(settings, at_hand=False)
             return Recipe(target, kept=settings)
         if self.hosted is not None:
@@ -221,6 +244,7 @@ class HostedService:
 
     def _create_core(self, memory: CoreMemory | None) -> None:
         """Create a core for the ledger's current target. `memory` comes from the previous core."""
+        # The reset ends all subscriptions to the ledger's changes, so the leaders subscribe again.
         self.ledger.reset_for_new_core()
         self._leaders.follow_changes()
         self._core_definition_errors = self._definition_errors()
@@ -259,12 +283,18 @@ class HostedService:
 
     @property
     def _ready_made_update_waits(self) -> bool:
-        """Whether Holdfast ships a newer svc.yml for the service, which it does not run yet."""
+        """Whether the service's svc.yml comes with Holdfast, and this release has a newer one.
+
+        The update to such a file is *held* until an operator asks for it.
+        """
         stored_start = self.ledger.scheduler_starts.get(self._scheduler_name)
         return stored_start is not None and stored_start.held
 
     def why_move_refused(self, command: cmd.Command) -> str | None:
-        """Return a refusal if the command moves instances that may fail at a new address."""
+        """Return a refusal if the command moves instances to other agents while that update waits.
+
+        With the older file, an instance may not start at its new address.
+        """
         if not self._ready_made_update_waits or not isinstance(
             command, cmd.MovePod | cmd.EmptyHost
         ):
@@ -312,9 +342,11 @@ class HostedService:
 
     def _step_core(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
         """Step the core. Return its effects, with the writes for the state that outlives it."""
+        # These roles say which instance is the leader. They are no Mesos roles.
         if endpoint_roles := self._leaders.roles(now):
             self.core.set_endpoint_roles(endpoint_roles)
         core_effects = self.core.step(events, now)
+        # The service needs offers for the role of each reservation that an instance has left.
         if self._retired_roles != self.ledger.index.retired_count_by_role.keys():
             self._retired_roles = set(self.ledger.index.retired_count_by_role)
             self.roles = subscribed_roles(self.ledger)
@@ -340,7 +372,11 @@ class HostedService:
             yield ef.Write(FILE_COMMANDS_PATH, file_commands_to_json(self._trusted_command_ids))
 
     def _step_after_update(self, now: float) -> Iterator[ef.Effect]:
-        """Replace the core if the target or the refusals have changed. Step, to store changes."""
+        """Step the core after an attempted update, so that the changed records are stored.
+
+        A core is created with its target, and with the refusals of starts that it shows as errors.
+        If either has changed, a new core first takes over, with the unanswered offers and commands.
+        """
         events: list[ev.Event] = []
         has_new_target = self.ledger.target_id != self._core_target_id
         if has_new_target or self._definition_errors() != self._core_definition_errors:
@@ -403,12 +439,15 @@ class HostedService:
         )
 
         stored_start = self.ledger.scheduler_starts.get(start.scheduler)
+        # The stored record of the start has the reasons in `refused`, if its update was refused.
         was_refused = (
             stored_start is not None
             and bool(stored_start.refused)
             and is_same_definition(stored_start.definition, start.definition)
         )
         if was_refused and takes_back_leaving_instance(self.ledger, start.definition):
+            # The retry compares with the scheduler's previous file. If the scheduler has merely
+            # restarted with the same file, the previous one is unknown.
             is_repeat = previous_start is not None and is_same_definition(
                 previous_start.definition, start.definition
             )
@@ -420,7 +459,8 @@ class HostedService:
         """Carry out the postponed updates that have become possible, the newest start first."""
         newest_first = sorted(self._postponed_starts.values(), key=lambda item: -item.start.since)
         for start, previous_start in newest_first:
-            # A failed launch with the old definition may still arrive. That is settled first.
+            # Wait while the instance is still being removed. Also wait while a failed ACCEPT may
+            # still reach the master, because the update would replace the core that tracks it.
             if self.core.has_pending_failed_calls or not may_retry_refused_start(
                 self.ledger, start
             ):
@@ -444,6 +484,8 @@ class HostedService:
         """Record the revision and the settings, if the start has changed the target.
 
         Return `result`, with a warning if the start has reverted or replaced values of settings.
+        For example, an operator has raised the memory by a command. The scheduler then starts with
+        a new image in its old file, and so also brings the old memory back.
         """
         if self.ledger.target_id == old_target_id:
             return result
@@ -497,6 +539,8 @@ class HostedService:
         self, command: cmd.DefineService, now: float, warning: str | None
     ) -> Iterator[ef.Effect]:
         """Carry out or refuse the update, and reply. A successful reply includes `warning`."""
+        # `former` is the target that the operator expects; if it differs, the update is refused.
+        # `answer.changed` says whether the service has a new target.
         answer = update_by_command(self.ledger, command.spec, command.former, self.policy)
         self._was_updated_by_command |= answer.changed
         if answer.outcome is CommandOutcome.DONE:
@@ -505,6 +549,7 @@ class HostedService:
             # Evaluate this scheduler's start again: its svc.yml may have become the target.
             on_scheduler_start(self.ledger, self._own_start, leads=True, policy=self.policy)
         if answer.outcome is CommandOutcome.DONE and self.hosted is not None:
+            # For a service that an operator has added, the text of its svc.yml is stored, too.
             self.hosted = command.hosted
             yield ef.Write(HOSTED_PATH, HOSTED.to_json(command.hosted))
         yield from self._reply_and_journal(
@@ -531,6 +576,7 @@ class HostedService:
                 text = f"Rollback to revision {command.rollback}: {text}"
             self._history.add(self.ledger.target_id, recipe, cause, command.by)
         elif recipe.yaml:
+            # The file yields the same definition, but its text may differ. Keep the newer text.
             self._history.set_latest_recipe(recipe)
         return replace(answer, text=text)
 

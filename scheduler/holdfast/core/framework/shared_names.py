@@ -30,8 +30,8 @@ def backend_name(service: str, endpoint: str) -> str:
 def derived_names(spec: ServiceSpec) -> set[str]:
     """Return the names that are derived from the service's name, as phrases for a message.
 
-    Certificates and the folders of secrets and backups need no entry. Services with different DNS
-    domains also differ in those, even where upper and lower case count as the same.
+    The names of certificates, and of the folders for secrets and backups, are derived, too. They
+    need no entry: they can only be equal if the DNS domains are equal, which is checked.
     """
     names = {f"the DNS domain {_dns_domain(spec, _PLACEHOLDER_DOMAINS)}"}
     names |= {f"the DNS name {name}" for name in _vip_names(spec, _PLACEHOLDER_DOMAINS)}
@@ -138,6 +138,7 @@ class NameClashes:
                 self._owners_by_name.pop(name, None)
 
     def _add_names_of(self, service: str, spec: ServiceSpec) -> None:
+        # Its tasks' names matter only if another service or a virtual IP has names in its domain.
         domain = _dns_domain(spec, self._domains)
         has_other_service = len(self._services_by_domain[domain]) > 1
         has_vip = any(name.endswith(f".{domain}") for name in _vip_names(spec, self._domains))

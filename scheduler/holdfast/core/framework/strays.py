@@ -27,7 +27,7 @@ class StrayTasks:
         self._killer = TaskKiller()
         """Limits how often the kill of a task is repeated."""
         self._unrecorded = UnrecordedSearch(framework_existed=False)
-        """Tracks and logs the live tasks that no service has given up."""
+        """Tracks and logs the live stray tasks that are only reported, and not killed."""
         self.has_seen_unexplained_task = False
         """Whether Mesos has ever reported a live stray task that no service has given up."""
         self._given_up_ids = latest_ids(stored.get(GIVEN_UP_PATH, {}).get("ids", ()))

@@ -89,13 +89,14 @@ class FrameworkUninstall:
         if self.record is None:
             return
         if not self.record.deregistering:
+            # In a service's record, `deregistering` means that it has no reservation left.
             finished = [
                 state for state in service_states if state is not None and state.deregistering
             ]
             if len(finished) < len(service_states):
                 return
-            # Keep the services' lists of what stays on the agents: the reservations that were given
-            # up, and the resources that no record explains.
+            # Keep the services' lists of what stays on the agents. `forgotten` are reservations
+            # that were given up, and `left` are resources that no record explains.
             self.record = replace(
                 self.record,
                 deregistering=True,

@@ -28,11 +28,12 @@ def assign_launch_number(
     The caller must store the reservation. The check is None if the reservation has no volumes.
 
     The number is the time in milliseconds, unless an earlier number is as large. A plain counter
-    would not do: a scheduler with outdated records would repeat the number of a launch that its
-    records lack.
+    would not do: after ZooKeeper is restored from an old copy, the scheduler would count from an
+    old value, and give a second launch a number that is already on the disk.
     """
     if not reservation.volumes:
         return reservation, None
+    # Executors may have reported newer stamps than the stored ones. Expect the newest.
     volumes = with_reported_stamps(ledger, reservation).volumes
     earlier_numbers = (number for volume in volumes for number in volume.stamp.launches)
     launch_number = max(max(earlier_numbers, default=0) + 1, int(now * _MILLISECONDS_PER_SECOND))

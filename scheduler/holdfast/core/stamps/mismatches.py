@@ -47,6 +47,7 @@ def record_mismatches(
 
     Yield the lines to log. The records change only while the caller consumes the iterator.
     """
+    # `signs` is what Holdfast's executor has added to the status update.
     for mismatch in status.signs.mismatches:
         for volume in ledger.pods[instance].local_volumes:
             if volume.id == mismatch.volume:
@@ -58,7 +59,8 @@ def _record_mismatch(
 ) -> Iterator[Log]:
     """Store one mismatch, unless the stamp on the disk is acceptable by now.
 
-    The stamp is compared again, because an operator may have accepted it since the launch.
+    The stamp is compared again, because an operator may have accepted it since the launch. There
+    are three results: it is right, it names a launch that the records lack, or the data is wrong.
     """
     record = newest_stamp_record(ledger, volume)
     stamp_on_disk = mismatch.found
@@ -66,12 +68,15 @@ def _record_mismatch(
     if comparison == RIGHT:
         return
     if comparison == UNKNOWN_LAUNCH:
-        # The data is right, and the records are outdated. The next launch will accept this stamp.
+        # The data is right, and the records are outdated. Add the stamp's launch to the record, so
+        # that the next launch accepts this stamp.
         assert stamp_on_disk is not None
         record_with_launch = record.with_launch_reached(stamp_on_disk.generation.launch)
         put_volume(ledger, instance, replace(volume, stamp=record_with_launch))
         yield from on_unknown_launch(ledger, instance, volume)
         return
+    # `since` is when the mismatch was first found, and `at` when it was last found. A stamp's
+    # *generation* is its launch number and its counter.
     wrong_data = StampMismatch(
         verdict=comparison,
         since=record.wrong.since if record.wrong else now,
@@ -90,8 +95,9 @@ def without_resolved_mismatches(pod: Pod, task: Task, status: TaskStatus) -> Pod
     A task that runs, or that reports stamps, has passed the executor's check. That ends each
     mismatch that was last found before the launch of the task.
 
-    The exception is a volume that was set back under a running task. Its counter keeps growing,
-    and in time passes the check although the data is older. Only an operator ends such a mismatch.
+    The exception is `while_running`: a virtual machine was reverted to a snapshot with its memory,
+    and the task ran on. The executor keeps raising the counter on the older data, so in time the
+    stamp passes the check again. Only an operator ends such a mismatch.
     """
     has_passed_check = status.state is TaskState.RUNNING or bool(status.signs.stamps)
     if pod.reservation is None or not has_passed_check or status.signs.mismatches:
@@ -140,12 +146,14 @@ def require_wrong_data(pod: Pod) -> None:
 def accept_data(ledger: Ledger, instance: str) -> str:
     """Accept the data that an executor last found on the instance's volumes.
 
-    Return the reply to the operator. If a directory has files that are no older copy of its
-    volume, the records know nothing about these files. First-time work then counts as done.
+    Return the reply to the operator. A directory may have unknown files: it is not empty, and is
+    not just an older copy of its volume. First-time work then counts as done, so that nothing
+    formats these files.
     """
     volumes = ledger.pods[instance].wrong_volumes
     ledger.put_pod(_without_task_failures(ledger.pods[instance]))
     for volume in volumes:
+        # Forget the newer stamp in memory, and any note that the directory has vanished.
         ledger.observed.forget_stamp(volume.id)
         put_volume(
             ledger, instance, replace(volume, stamp=_accepted_record(volume.stamp), vanished=None)
@@ -172,6 +180,7 @@ def _accepted_record(record: StampRecord) -> StampRecord:
     """
     assert record.wrong is not None
     generation_on_disk = record.wrong.found
+    # A record has the launch numbers that a stamp may name, and the oldest acceptable generation.
     if generation_on_disk is None or record.wrong.other_volume:
         return StampRecord(record.launches)
     return StampRecord(

@@ -9,6 +9,10 @@ Executors send their stamps in task status updates, and in a *report* once a min
 every minute, which is too often for ZooKeeper. So the newest generation is kept in memory
 (`ledger.observed`), and is stored with the next write of the pod instance's record, for example at
 the end of a task.
+
+`judge` compares a stamp with the records. RIGHT means that it is the expected one, and OLDER that
+the directory is an older copy. UNKNOWN_LAUNCH means that the volume is the right one, but its stamp
+names a launch that the records lack: the records are outdated.
 """
 
 from collections.abc import Iterator
@@ -63,12 +67,12 @@ def remember_status_stamps(
 ) -> None:
     """Remember the stamps in a status update of a task that runs on the reservation.
 
-    Only a stamp that the records expect counts. A stamp of an unknown launch is ignored, because
-    an agent may repeat a status update much later: the instance may have moved away from the volume
-    in the meantime.
+    Only a stamp that the records expect counts. A stamp of an unknown launch proves nothing here.
+    An agent may repeat a status update much later, when the instance has already left the volume.
     """
     if reservation is None:
         return
+    # `signs` is what Holdfast's executor has added to the status update.
     for stamp in status.signs.stamps:
         for volume in reservation.volumes:
             if volume.id == stamp.volume and _compare_with_records(ledger, volume, stamp) == RIGHT:
@@ -81,8 +85,12 @@ def on_reported_stamp(
     """Process the stamp in a report of the instance's executor, and yield the lines to log.
 
     Unlike status updates, reports are never repeated. So if the stamps stay older than the stamp of
-    an earlier report, the volume or the entire machine was set back under its running tasks. That
-    is stored as wrong data, and further reports are ignored until an operator has decided.
+    an earlier report, the volume or the entire machine was *set back* to a snapshot under its
+    running tasks. For example, the counters 41, 42, 17, 18 show that. There are three cases:
+
+    1. The volume is known to be set back. Its reports are ignored until an operator has decided.
+    2. This report proves that it was set back. That is stored as wrong data (`record.wrong`).
+    3. Otherwise an acceptable stamp is remembered as the newest one.
     """
     observed = ledger.observed
     record = newest_stamp_record(ledger, volume)
@@ -92,6 +100,7 @@ def on_reported_stamp(
 
     seconds_with_older_stamps = _track_report_order(observed, stamp, now)
     if seconds_with_older_stamps >= OVERTAKING_SECONDS:
+        # The two times say when the mismatch was first and last found.
         wrong_data = StampMismatch(OLDER, now, now, stamp.generation, while_running=True)
         put_volume(ledger, instance, replace(volume, stamp=replace(record, wrong=wrong_data)))
         text = f"volume {volume.path} of {instance} was set back while its tasks ran"
