@@ -4,7 +4,9 @@ Restored data may contain the previous value of a secret, such as a database pas
 the current value then fail. So the list of backups and the reply to a restore warn of such secrets.
 
 Only the changes that this scheduler process has seen count, because nothing about the values of
-secrets is stored. `Shortage`, the state of the service's secrets, has the versions seen so far.
+secrets is stored. The parameter `shortage` is the state of all the service's secrets, not only of
+missing ones. Its `versions` lists, by the secret's path, the values that were seen so far, each
+with a number.
 """
 
 from collections.abc import Iterable
@@ -26,6 +28,7 @@ def secrets_changed_since(service: ServiceSpec, backup: Backup, shortage: Shorta
             used_paths.update(secret.secret for secret in pod_spec.secrets)
     changed_paths = []
     for path, versions in shortage.versions.items():
+        # Compare the version from the start of the backup with the latest version.
         if path in used_paths and secret_version_at(versions, backup.at) != versions[-1].number:
             changed_paths.append(path)
     return sorted(changed_paths)

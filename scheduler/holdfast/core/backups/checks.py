@@ -5,8 +5,10 @@ should not go down for a repository that the agent cannot even reach. So the bac
 launched beside the running server, in the mode CHECK_BACKUP or CHECK_RESTORE.
 
 This module asks for the launch by putting a *turn* into the ledger (the service's records in
-memory). A turn says what the task is to be launched for. Only the launch is stored, not the
-question or the answer. A new core kills the task of a check, and the caller asks again.
+memory). A turn says what the task is to be launched for. Its `run` is copied to the task's
+`plan_run`, which links a launch to its turn. The same task also makes the real backups, so a check
+may have to wait for it. Only the launch is stored, not what was asked or answered. So after a
+takeover or a change of svc.yml, the new core kills the task of a check, and the caller asks again.
 
 To hold a command until there is an answer, do this each time that the command is tried:
 
@@ -181,6 +183,7 @@ class BackupChecks:
         if pod is None:
             return
         for task in pod.tasks:
+            # Skip the tasks that are no checks, have ended, or are being killed already.
             if not is_check(task.plan_run) or task.dead or task.stop_cause is not None:
                 continue
             turn = self._ledger.turn_of(name, task.name)
@@ -188,7 +191,15 @@ class BackupChecks:
                 request_kill(self._ledger, name, task.name, "nobody waits for the check", now)
 
     def _advance(self, question: _Question, now: float) -> None:
-        """End a pending check if its answer is known. Otherwise have it launched, if possible."""
+        """End a pending check if its answer is known. Otherwise have it launched, if possible.
+
+        The first case that applies decides:
+
+        1. The check's task has ended: its result is the answer.
+        2. The check cannot run in this instance: the answer is NO, with UNDECIDED.
+        3. The deadline has passed: the answer is NO.
+        4. The launch is not requested yet, and the task has no other work: request the launch.
+        """
         check = self._checks[question]
         task = task_of(self._ledger, question.instance, question.task)
         if task is not None and check.turn is not None and check.turn.is_over(task):
@@ -208,7 +219,8 @@ class BackupChecks:
         name = question.instance
         mode = Mode.CHECK_RESTORE if question.source else Mode.CHECK_BACKUP
         run = run_of_check(mode, self._new_id())
-        # The check before a backup runs the `member` command, which needs the backup's parameters.
+        # The check before a backup runs `member`, the shell command of svc.yml that says whether
+        # this instance should back up for all. That command needs the parameters of the backup.
         backup_turn = None if question.source else ledger.turn_of(name, question.task)
         parameters = backup_turn.parameters if backup_turn else {}
         check.turn = BackupTurn(question.task, run, check.deadline, parameters, question.source)
@@ -224,6 +236,8 @@ class BackupChecks:
         # A pause matters only if it includes the backup's task.
         is_task_paused = question.task in ledger.paused.get(pod.name, ())
         ignored = [] if is_task_paused else [Activity.PAUSE]
+        # Other operations on the instance, such as a replacement, can rule out a check. With an
+        # empty `subject`, the text begins with a space and the verb.
         conflict = why_blocked(
             ledger, Activity.REPOSITORY_CHECK, pod.name, ignored=ignored, subject=""
         )
@@ -233,6 +247,7 @@ class BackupChecks:
             return f"does not have {question.task} yet"
         if any(task.uncertain for task in pod.tasks):
             return "is on an unreachable agent"
+        # Before a backup the instance must serve, unless it was stopped for that very backup.
         if question.source is None and is_down(ledger, pod) and not is_stopped_for_backup(pod):
             return "does not serve"  # the check would start before the server, and delay its start
         return None
@@ -242,6 +257,7 @@ class BackupChecks:
         pod = self._ledger.pods[question.instance]
         task = pod.task(question.task)
         other_turn = self._ledger.turn_of(pod.name, question.task)
+        # The other work has begun if it is another check, or if the server was stopped for it.
         if other_turn is not None and (other_turn.is_check or is_stopped_for_backup(pod)):
             return False
         if task is None:

@@ -1,7 +1,8 @@
 """Chooses which instance gets which backup, and refuses backups that cannot be restored as asked.
 
-The operator names one backup by its id. Other instances may need backups of the same *run*, which
-is one execution of the backup for all instances of the pod type. There are two cases:
+The operator names one backup by its id. That is the parameter `named`, and `listing` has all
+backups that the repositories list. Other instances may need backups of the same *run*, which is one
+execution of the backup for all instances of the pod type. There are two cases:
 
 - `choose_for_restore` is for `holdfast restore`, which returns a running service to a backup.
 - `choose_for_new_service` is for a new service that begins with the data of backups.
@@ -9,6 +10,10 @@ is one execution of the backup for all instances of the pod type. There are two 
 Both apply the same rules, and go by each backup's *manifest*: the description that is stored with
 the backup. Old backups have none. A rule either raises CannotRestore with a message that names the
 way out, or returns warnings for the operator.
+
+Two settings of svc.yml decide who is restored. With `min-serving-copies`, the instances hold copies
+of each other's data, so they are all restored together. With `member`, one instance makes the
+backup for all. With both, only the first instance gets the backup, and the others copy its data.
 
 The parameter `force` has three values: True with `--force`, False without it, and None for a new
 service, which has no such option.
@@ -72,8 +77,10 @@ class BackupChoice:
                 backup.name,
                 backup.id,
                 self.time,
+                # The instance that made the backup; "" if that is the instance that gets it.
                 instance=backup.instance if backup.instance != name else "",
                 service=service,
+                # None means that the backup does not say, so svc.yml decides later.
                 for_all=self.first_fills_others if backup.manifest else None,
             )
             for name, backup in self.backups.items()
@@ -109,6 +116,7 @@ def choose_for_restore(
     together = pod.min_serving_copies is not None
     warnings = _check_instance_count(pod, named, listing, together, force)
     chosen = _backups_for_all(pod, spec, named, listing) if together else {named.instance: named}
+    # A service that was uninstalled and installed again has another framework id.
     installation = installation_of(named)
     if installation and installation not in installations:
         warnings.append(
@@ -121,8 +129,10 @@ def choose_for_restore(
 def source_service_of(service: ServiceSpec, reference: str) -> str:
     """Return the service in a reference SERVICE/ID to a backup, or "" for a plain ID.
 
-    The caller lists that service's backups for `choose_for_new_service`. `team__db` is read as
-    team/db: both names lead to the same directories, so both must lead to the same class of data.
+    The caller lists that service's backups for `choose_for_new_service`. A repository writes `/` in
+    a name as `__`, so `team__db` reaches the backups of team/db. It is therefore read as team/db.
+    Otherwise that spelling would escape the rules that the site's policy has for the data of
+    team/db.
     """
     typed_name, _, backup_id = reference.rpartition("/")
     source_service = typed_name.rstrip("/").replace("__", "/")
@@ -149,8 +159,9 @@ def choose_for_new_service(
     """Return the backups with which the instances of a new service begin.
 
     `reference` is the ID of one of the service's own backups, if the service was lost with its
-    cluster. With SERVICE/ID the new service becomes a copy of another service. `classes` has the
-    data class of each service of the framework, by name.
+    cluster. With SERVICE/ID the new service becomes a copy of another service. The site's `policy`
+    gives services a *data class*, such as `personal`, which limits who may read their data.
+    `classes` has the data class of each service of the framework, by name.
 
     No server stops for this restore, so a backup that has failed its test restore may be tried.
     """
@@ -171,7 +182,9 @@ def choose_for_new_service(
     warnings = _check_instance_count(pod, named, listing, together=True, force=None)
     chosen = _backups_for_all(pod, spec, named, listing)
 
-    # The chosen backups may be older than the data's class. The latest classified backup shows it.
+    # Check that the policy lets this service read the data. A backup is labelled with the data
+    # class of its time, and the chosen backups may be from before the service had a class. So the
+    # latest backup that has a class counts too.
     guardrails = Guardrails.of(service, policy)
     class_evidence = [*chosen.values(), *latest_classified_backup(listing)]
     require_data_class(guardrails, source_service or service.name, class_evidence, classes or {})
@@ -180,6 +193,7 @@ def choose_for_new_service(
     warnings = [*choice.warnings, *_check_sizes_of_new_service(pod, chosen.values())]
     if spec.restore_check:
         warnings.append("`restore-check` is NOT run for a new service, since it may need a server")
+    # `knows_times`: the `restore` command can replay an archived log up to a point in time.
     if spec.knows_times and not time:
         warnings.append(f"Without the time `{LATEST}`, a log archived after the backup is LEFT OUT")
     return InitialBackups(choice.sources(source_service), tuple(warnings))
@@ -190,6 +204,7 @@ def _check_sizes_of_new_service(pod: PodSpec, backups: Iterable[Backup]) -> list
     if any(volume.kind is VolumeKind.MOUNT for volume in pod.volumes):
         return []  # a MOUNT volume gets an entire disk, whose size is not known yet
     sizes = {volume.path: float(volume.size_mb) for volume in pod.all_volumes}
+    # A volume with its own file system cannot hold more than its size.
     enforced = any(volume.has_own_file_system for volume in pod.all_volumes)
     warnings = []
     for backup in backups:
@@ -199,7 +214,10 @@ def _check_sizes_of_new_service(pod: PodSpec, backups: Iterable[Backup]) -> list
 
 
 def _not_found_message(backup_id: str, service: str, listing: BackupListing) -> str:
-    """Return the refusal of an unlisted id. Only a listing without gaps proves it wrong."""
+    """Return the refusal of an unlisted id.
+
+    A *gap* is a part of a repository that could not be listed. With a gap, the backup may exist.
+    """
     latest = ", ".join(
         f"{backup.id} ({backup.instance}, {format_start_time(backup)})"
         for backup in listing.backups[:MAX_SUGGESTED_BACKUPS]
@@ -256,7 +274,15 @@ def _check_instance_count(
 ) -> list[str]:
     """Refuse a backup that was made with another `count`, or return a warning if it is forced.
 
-    `together` says that all instances are restored.
+    `together` says that all instances are restored. There are four cases:
+
+    1. One instance made the backup for all. It has all data, so the count does not matter.
+    2. The count is the same as then, or may be the same. Nothing is wrong.
+    3. svc.yml has fewer instances now. The data of the others is left out, which `--force` accepts.
+    4. svc.yml has more instances now. `--force` helps only if one instance is restored alone,
+       because the added instances have no backup.
+
+    In cases 3 and 4, `--force` also needs the backup's own instance to exist in svc.yml.
     """
     spec = next(task.backup for task in pod.tasks if task.backup and task.backup.name == named.name)
     instance_exists = named.instance in [f"{pod.type}-{index}" for index in range(pod.count)]
@@ -327,6 +353,7 @@ def _checked_choice(
 ) -> BackupChoice:
     """Apply the rules to each chosen backup, and return the choice with all warnings."""
     warnings = [*earlier_warnings, *_check_count_was_stable(named, chosen, force)]
+    # `time` is "" for the time of the backup, LATEST for the end of the archived log, or a time.
     wanted_time = parse_time(time) if time and time != LATEST else None
     for backup in chosen.values():
         _require_usable(backup)
@@ -338,6 +365,7 @@ def _checked_choice(
         command = _restore_command_for(spec, backup)
         if time:
             require_reachable_time(spec, command, backup, wanted_time, listing, now)
+        # An instance that has missed the run gets its last earlier backup.
         if backup.run != named.run:
             warnings.append(
                 f"{backup.instance} has no backup of that run, and gets the OLDER {backup.id} of"
@@ -355,6 +383,7 @@ def _checked_choice(
 
 def _require_usable(backup: Backup) -> None:
     """Refuse a backup that is unsupported, incomplete or damaged. `--force` does not help."""
+    # `unsupported` is the reason why this release cannot read the backup, or "".
     if backup.unsupported:
         raise CannotRestore(backup.unsupported)
     subject = f"backup {backup.id} of {backup.instance}"
@@ -399,6 +428,7 @@ def _check_last_test(backup: Backup, force: bool | None) -> list[str]:
 def _warnings_from_making(backup: Backup) -> list[str]:
     """Return warnings about problems that occurred while the backup was made."""
     warnings = []
+    # Lines of the backup's shell commands that failed without ending the command.
     if failed_lines := backup.stored.failed_lines:
         warnings.append(
             f"Backup {backup.id} of {backup.instance} may LACK data: {', '.join(failed_lines)}"
@@ -406,6 +436,7 @@ def _warnings_from_making(backup: Backup) -> list[str]:
         )
     if reason := backup.stored.may_lack_writes:
         warnings.append(f"Backup {backup.id} of {backup.instance} may LACK writes: {reason}")
+    # Tasks that were killed in the middle of their shutdown, when they stopped for the backup.
     if killed := backup.stored.killed:
         warnings.append(
             f"Backup {backup.id} of {backup.instance} is as after a CRASH: {', '.join(killed)}"
@@ -446,9 +477,11 @@ def _warnings_of_unsaved_paths(pod: PodSpec, backup: Backup) -> list[str]:
         warnings.append(
             f"Backup {backup.id} was made without the volume {', '.join(added_paths)}. {effect}"
         )
+    # Symbolic links that lead out of the volumes.
     if manifest.links_out:
         links = ", ".join(manifest.links_out)
         warnings.append(f"Backup {backup.id} does not have what is behind the links {links}")
+    # An archive of files (the method FILES) has only the volumes, and no other writable mount.
     mounts = writable_mounts(pod) if manifest.method == FILES else ()
     if mounts:
         warnings.append(

@@ -24,6 +24,7 @@ def record_data_departures(ledger: Ledger, now: float) -> None:
         return
     new_departures = []
     for departure in data_departures(ledger):
+        # `used` says that the instance had run on those volumes, and `code` why it left them.
         has_left_data = departure.used and departure.code not in _CAUSES_THAT_KEEP_DATA
         # A time in the future comes from a scheduler whose clock was ahead.
         if has_left_data and departure.at <= now + CLOCK_TOLERANCE_SECONDS:

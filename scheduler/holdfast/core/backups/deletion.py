@@ -30,6 +30,7 @@ def approve_backup_deletion(ledger: Ledger, command: DeleteBackup) -> str:
     """
     if command.failure:
         raise Conflict(command.failure)
+    # The API has listed the repositories for this command. `target` is the id of the backup.
     listing = command.found
     backup = listing.find_by_id(command.target)
     if backup is None:
@@ -41,9 +42,11 @@ def approve_backup_deletion(ledger: Ledger, command: DeleteBackup) -> str:
             f"{backup.instance} is making a backup, which may be {backup.id}. Nothing was deleted."
             " Repeat the command when it has ended"
         )
+    # To delete the only copy of some data, the operator must name its instance (`--confirm`).
     is_confirmed = command.last == backup.instance
     if not is_confirmed and _is_only_copy(backup, listing):
         raise Conflict(_confirmation_request(backup, listing))
+    # The instance's stored results name its last good backup (`good`), and the run that made it.
     results = ledger.results.get((backup_task(backup.name), backup.instance))
     if results and results.good and results.good.run == backup.run:
         # Forget the id of the last good backup, or the backup would be reported as lost.
@@ -70,14 +73,19 @@ def why_being_deleted(ledger: Ledger, backup_ids: Iterable[str], now: float) -> 
 
 
 def _deletions(ledger: Ledger, backup_id: str) -> list[JournalEntry]:
-    """Return the journal's approved deletions of the backup that have not failed, oldest first."""
+    """Return the journal's approved deletions of the backup that have not failed, oldest first.
+
+    For example, the journal may have "approved, failed, approved" for one backup. The failure
+    cancels the approval before it, so only the last entry is returned.
+    """
     # The journal has each command as a line of text. Build the texts to compare with.
     deletion_prefix = " ".join(DeleteBackup(backup_id).journal_subject()).split()
     failure_text = " ".join(DeleteBackup(backup_id, failure="any").journal_description())
     approved: list[JournalEntry] = []
     for entry in ledger.journal.entries:
         if entry.what == failure_text:
-            # Drop only the latest. It may have failed because an earlier deletion holds the lock.
+            # A failure cancels only the latest approval. An earlier deletion may still be running:
+            # its lock on the repository may be the very reason for this failure.
             del approved[-1:]
             continue
         is_deletion = entry.what.split()[: len(deletion_prefix)] == deletion_prefix
@@ -103,6 +111,7 @@ def instance_needing_backup(ledger: Ledger, backup_id: str) -> str:
     for name, turns in ledger.turns.items():  # the planned launches, which include the checks
         uses.extend((name, turn.source) for turn in turns.values())
     for name, source in uses:
+        # `snapshot` is the id of the backup that is read.
         if source and source.snapshot == backup_id:
             return name
     return ""
@@ -125,8 +134,10 @@ def _is_backup_task_running(ledger: Ledger, backup: Backup) -> bool:
 
 def _is_only_copy(backup: Backup, listing: BackupListing) -> bool:
     """Return whether no other good backup, earlier or later, has the data of the same volumes."""
-    # The listing only checks for LATER backups with the same data. So pretend that this backup is
-    # the oldest. Also pretend that it is supported, since another release may be able to read it.
+    # `ids_of_last_copies` returns the backups whose data no LATER backup has. Here an earlier
+    # backup counts as a copy too. So ask with a listing in which this backup is the oldest (run -1,
+    # time -inf). It is also marked as supported there: even if this release cannot read it, another
+    # release may.
     manifest = backup.manifest._replace(run=-1) if backup.manifest else None
     stored = backup.stored._replace(at=float("-inf"), manifest=manifest, unsupported="")
     as_oldest = replace(backup, stored=stored)
@@ -144,6 +155,7 @@ def _confirmation_request(backup: Backup, listing: BackupListing) -> str:
     )
     if has_other_good_backup:
         text += " that is known to have its data of that time"
+    # A gap is a part of a repository that could not be listed.
     if listing.gaps:
         text += f", as far as {', '.join(listing.gap_messages)} can be read"
     return (

@@ -6,6 +6,10 @@ remaining backup counts instead.
 
 The periodic check of the repositories calls `search_recorded_backups` outside the core. The core
 gets the results in an event, and stores them with `store_search_results`.
+
+The records are by *plan*, such as `backup-daily`: one for each section of `backups` in svc.yml. A
+*run* is one numbered execution of a plan. A *listing* has the backups that the repositories show,
+and its *gaps* are the parts that could not be read, or that lack expected backups.
 """
 
 from collections.abc import Iterator, Mapping
@@ -29,6 +33,13 @@ def search_recorded_backups(
 
     Yield nothing where the listing proves nothing. `records` (by plan) and `results` must have been
     read before the listing was made, or a new backup would seem lost.
+
+    A result has two times: when the recorded backup began, and when the newest existing one began.
+
+    1. A repository has the recorded backup or a later one. Both times are then equal.
+    2. No repository has it, and the instance's directory could be read. The backup is lost, and the
+       second time is that of an older backup, or 0 if none remains.
+    3. The directory could not be read. Nothing is yielded.
     """
     # Pairs of repository and instance. The instance "" stands for the entire repository.
     unreadable = {
@@ -41,9 +52,11 @@ def search_recorded_backups(
         if plan not in records:
             continue
         if spec.member and _has_backup_of_running_try(plan, intact, results):
-            # With `member`, one instance backs up for all. Its `keep` may already have removed the
-            # recorded backups of the others, while its own backup is not recorded yet.
+            # With `member` in svc.yml, one instance backs up for all. It then deletes old backups
+            # (`keep`), also those of the others. Until its task ends, the records still name such a
+            # deleted backup, which would seem lost.
             continue
+        # `made` has, by instance, when its last good backup began.
         for name, recorded_at in records[plan].made.items():
             instance_results = results.get((plan, name))
             last_good = instance_results.good if instance_results else None
@@ -56,6 +69,7 @@ def search_recorded_backups(
                 if backup.run == recorded_run or backup.at >= recorded_at
             }
             if repositories:
+                # Only a repository that svc.yml used earlier may have the backup.
                 is_only_elsewhere = spec.repository not in repositories
                 yield (
                     BackupSubject(plan, name),

@@ -5,8 +5,9 @@ end. So the API and the service's status must say what is wrong and what the ope
 to the previous volumes, restore another backup, or give the restore up.
 
 These functions read a `View`, the immutable snapshot of a service. In an instance's record,
-`source` is the backup that it is being restored from. `home` is where it served before the restore.
-An instance with only a `home` takes part in a restore, but gets its data from a restored peer.
+`restore_source` names the backup that it is being restored from: `snapshot` is the backup's id, and
+`backup` its section in svc.yml. `address_before_restore` is where the instance served before. An
+instance with only that address takes part in a restore, but gets its data from a restored peer.
 """
 
 import shlex
@@ -75,6 +76,7 @@ def failing_restore(view: View, name: str) -> FailingRestore | None:
     spec = next((spec for spec in view.service.pods if spec.type == pod.type), None)
     if spec is None or pod.index >= spec.count:
         return None
+    # The section's backup task also restores. An instance that copies from a peer has no such task.
     task_name = backup_task(pod.restore_source.backup) if pod.restore_source else ""
     problem = (
         _missing_backup_problem(view, pod, task_name)
@@ -99,6 +101,8 @@ def _missing_backup_problem(view: View, pod: Pod, restore_task: str) -> _Restore
     source = pod.restore_source
     if source is None:
         return None
+    # A restore marks the volumes as *half restored* until it succeeds. With UNKNOWN_BACKUP, a
+    # volume has that mark, but nothing names its backup.
     if source == UNKNOWN_BACKUP:
         phrase = "broke off: a volume is half restored, and no backup is known that could fill it"
         return _RestoreProblem(phrase, lasting=True)
@@ -141,6 +145,7 @@ def _is_failing(task: Task) -> bool:
 def _delay_problem(view: View, pod: Pod, restore_task: str) -> _RestoreProblem | None:
     """Return the problem if the restore waits for an agent, a slow task or an offer."""
     now = view.taken_at
+    # An `uncertain` task is on an unreachable agent. `since` is when it entered its state.
     if any(task.uncertain for task in pod.tasks):
         lasting = all(now - task.since >= STALLED_SECONDS for task in pod.tasks)
         return _RestoreProblem("waits for an unreachable agent", lasting)
@@ -180,6 +185,7 @@ def _ways_out(view: View, pod: Pod, spec: PodSpec) -> dict[str, str]:
     if can_give_up_restore(spec, pod):
         command = shlex.join(("holdfast", *give_up_arguments(pod.name)))
         ways_out[command] = f"To give the restore up and start {pod.name} without it"
+    # Without a known backup, the instance can still start empty and copy the data of its peers.
     if pod.restore_source == UNKNOWN_BACKUP and together:
         ways_out[f"holdfast pod replace {pod.name}"] = "To fill it from instances that serve"
     return ways_out
@@ -198,6 +204,7 @@ def volume_before_restore(view: View, pod: Pod, spec: PodSpec) -> str:
     previous = retired_before_restore(view.retired.values(), being_destroyed, pod.name)
     if previous is None:
         return ""
+    # The reservations that were left for the same restore. None of them may be unusable.
     group = [retired for retired in view.retired.values() if retired.group == previous.group]
     for retired in group:
         if any(volume.id in being_destroyed for volume in retired.reservation.volumes):

@@ -20,11 +20,13 @@ from holdfast.service.model import PodSpec
 
 def can_give_up_restore(spec: PodSpec, pod: Pod) -> bool:
     """Return whether the instance has an unfinished restore, and may start without its backup."""
+    # *Half restored* means that the task which restores the backup has not finished.
     if not is_half_restored(pod):
         return False
     if spec.keeps_data:
         return False  # with any kind of volume, the server would start on a part of the data
-    # In these two cases the service would begin empty.
+    # The service would begin empty if all instances are restored together (they hold copies of each
+    # other's data), or if the instance was never deployed before.
     is_restored_with_others = spec.min_serving_copies is not None
     is_of_new_service = pod.deployed_config_id is None
     return not is_restored_with_others and not is_of_new_service
@@ -39,6 +41,7 @@ def instance_to_give_up(ledger: Ledger, phase: str) -> Pod | None:
     """Return the instance of a phase such as "restore db-0", if its restore can be given up."""
     phase_kind, _, name = phase.partition(" ")
     pod = ledger.pods.get(name)
+    # `position_if_wanted` is None if svc.yml no longer has the instance.
     if phase_kind != RESTORE or pod is None or ledger.position_if_wanted(name) is None:
         return None
     return pod if can_give_up_restore(ledger.service.pod(pod.type), pod) else None
@@ -49,10 +52,13 @@ def give_up_restore(ledger: Ledger, pod: Pod, new_id: Callable[[], str], now: fl
 
     The new instance starts when the task of the restore has stopped.
     """
-    # `replaced` describes the instance's predecessor, and names the backup to restore.
+    # A restore is a replacement whose `predecessor` names a backup (`source`), and the address
+    # from before the restore (`home`). Without these two it is a plain replacement.
     assert pod.predecessor is not None
     without_backup = replace(pod.predecessor, source=None, home=None)
-    # The restore skipped the tasks that prepare a new instance. Those of the plan `replace` run.
+    # A restore counts the one-time tasks that prepare a new instance as done. Without the backup,
+    # the `replace` hook and the tasks of the plan `replace` must run after all. Only the other
+    # tasks still count as done.
     skipped_tasks = tasks_skipped_by_replace(ledger.service, pod, pod.tasks_counted_as_done)
     ledger.put_pod(
         replace(

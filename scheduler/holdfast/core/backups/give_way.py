@@ -2,10 +2,12 @@
 
 After making a backup, the backup's task deletes old backups according to `keep` in svc.yml. While a
 restore needs a backup, new tasks are launched without `keep` (`records/backups_in_use.py`).
-This module ends the tasks that were launched earlier. The core calls it in its steps, and when a
-restore is accepted.
+This module ends the tasks that were launched earlier, and so still apply `keep`. The core calls it
+in its steps, and when a restore is accepted.
 
-When a task is ended, its `after` command still runs, and a stopped server starts again.
+A restore command may have to wait for checks before it is accepted. Its backups count as needed
+during that wait too. When a task is ended, its `after` command of svc.yml still runs, and a stopped
+server starts again.
 """
 
 from collections import defaultdict
@@ -32,13 +34,15 @@ def give_way_to_restores(ledger: Ledger, now: float) -> None:
     restores.waiting = {
         backup_id: restore for backup_id, restore in restores.waiting.items() if now < restore.until
     }
-    # For each section of `backups`: the instance that made a needed backup -> the one that gets it.
+    # For each section of `backups` in svc.yml, a map from the *maker*, the instance that made a
+    # needed backup, to the *reader*, the instance that is restored from it.
     readers_by_section: dict[str, dict[str, str]] = defaultdict(dict)
     for reader, source in needed_backups(ledger):
         readers_by_section[source.backup][instance_that_made(reader, source)] = reader
     for section, reader_by_maker in readers_by_section.items():
         plan = backup_task(section)
-        # A turn is the request that the task runs. A task without a turn is being ended already.
+        # A *turn* is the ledger's request that the backup's task runs in an instance. A task
+        # without a turn is being ended already.
         names_with_turn = [name for name, turns in ledger.turns.items() if plan in turns]
         for name in names_with_turn:
             _end_if_dangerous(RunBook(ledger, plan), name, reader_by_maker, now)
@@ -51,12 +55,15 @@ def _end_if_dangerous(
 
     If the instance is itself about to be restored, its backup is cancelled. The backup of another
     instance is killed, counts as failed, and is tried again as usual.
+
+    `book` gives access to the records of the backup's plan.
     """
     ledger = book.ledger
     is_to_be_restored = ledger.observed.restores.would_stop(name)
     if is_to_be_restored and removes_old_backups(book.backup) and book.results_of(name).running:
         cancel_try(book, name, ResultCode.CANCELLED, "it gave way to a restore", now)
-        # A new log object makes the plan's runner read the results again.
+        # The plan's runner reloads the results when the log of runs is another object. So store a
+        # copy of the log.
         ledger.put_runs(replace(book.log))
         return
     pod = ledger.pods.get(name)

@@ -7,6 +7,11 @@ encrypted. No command overrules them. A `Breach` describes a broken rule; None m
 Writing is judged by the repository that is written to. Reading is judged only by the class of the
 data that is read: the reading service must have all rules of that class. Each backup is labelled
 with the classes that its data had.
+
+For example, a service without a class must not restore a backup of the class `personal`.
+`guardrails.reads(description, owner, classes)` makes that decision. `classes` is the evidence for
+the class of the owner's data, in which "" means "had no class". Without any evidence the read is
+refused. A class that the policy itself assigns to the owner overrules the evidence.
 """
 
 from collections.abc import Iterable, Mapping
@@ -43,7 +48,8 @@ def forbidden_restore(ledger: Ledger, name: str) -> Breach | None:
     guardrails = ledger.guardrails
     reservation = pod.reservation if pod is not None else None
     if reservation is None:
-        # There is no region yet. Judge the volumes' encryption, and whether the rules are known.
+        # The instance has no agent, and so no region yet. Judge only the volumes' encryption.
+        # `unknown` is a breach if the rules of the service's class are not known.
         return encryption_breach(guardrails, volumes_of(ledger, pod)) or guardrails.unknown
     return location_breach(guardrails, reservation.region, volumes_of(ledger, pod))
 
@@ -92,6 +98,11 @@ def forbidden_folder(
     A *tool folder* is a directory in a repository that a service's own backup tool uses. It may
     belong to another service. `listing` has the backups of the folder's owner, and `other_services`
     are the framework's other services.
+
+    1. The folder is the service's own. Only the class of the latest classified backup is checked.
+    2. It is another service's, and the repository cannot be listed. The read is refused, unless the
+       policy assigns the owner a class.
+    3. Otherwise the owner's backups and its definition are the evidence for the class of the data.
     """
     repository = folder.repository
     in_repository = BackupListing(
@@ -112,9 +123,10 @@ def forbidden_folder(
             Rule.DATA_CLASS, f"the class of {description} cannot be read: {listing_error}"
         )
     owner_specs = [spec for spec in other_services if spec.name.strip("/") == owner]
-    # One name can belong to different services in different repositories. So the owner's classes
-    # count only if it has a backup in this repository, or writes to this folder. If not, `classes`
-    # stays empty, and the read is refused unless the policy itself gives the owner a class.
+    # A service of the same name on another cluster may own the folder in this repository. So what
+    # is known about the owner counts only if it has a backup in this repository, or writes to this
+    # folder. If not, `classes` stays empty, and the read is refused unless the policy itself gives
+    # the owner a class.
     classes = []
     if in_repository.backups or any(_has_own_folder_in(spec, repository) for spec in owner_specs):
         classes.append("")  # "no class", which counts if nothing else is found
@@ -163,6 +175,8 @@ def forbidden_copy(records: Stored, policy: SitePolicy, repository: str, only: s
             continue
         # This record has the id of the definition that the service is to run.
         definition = records.get(f"{service_key}:{config_path(target['id'])}")
+        # The records were read during an update. That matters only if there are data classes, or if
+        # the policy was lost, so that there may be some.
         if definition is None and (policy.classes or policy.lost):
             return f"the definition of {service_key} was being changed, so its class is not known"
         if definition is None or only not in ("", definition["name"]):

@@ -3,6 +3,9 @@
 A *run* is one execution of a backup, or of a test restore, for a pod type. The instances get their
 *turns* one after the other, and each makes one or more *tries*. A scheduled run is patient. A run
 that an operator has started gives up sooner, because the operator waits for it.
+
+A backup with `snapshot: stop` in svc.yml stops the instance's server. After such a stop the server
+gets a *rest*: a time in which the schedule does not stop it again.
 """
 
 from holdfast.agent.backup.rules.failure_codes import FailureCode
@@ -70,6 +73,7 @@ def turn_passes_at(
     So one instance that hangs does not keep the others from their backups. `results` are the
     earlier results of the instance that has its turn. `is_test` is True for a test restore.
     """
+    # How long the instance's last successful try took; None without one.
     usual_seconds = results.usual_seconds
     if usual_seconds is not None:
         wait = max(MINUTE, 2 * usual_seconds)
@@ -93,7 +97,9 @@ def long_stop_seconds(results: InstanceResults) -> float:
 def rest_after_stop(down_seconds: float, failed_stops: int) -> float:
     """Return how long the schedule leaves a server running after it was stopped for a backup.
 
-    `failed_stops` is the number of stops in a row that gave no backup.
+    `failed_stops` is the number of stops in a row that gave no backup. After a success the rest is
+    as long as the stop. After failures it is 5, 10, 20 ... minutes, and at least four times the
+    stop.
     """
     if not failed_stops:
         return min(down_seconds, _MAX_REST_SECONDS)

@@ -53,6 +53,7 @@ def require_reachable_time(
     None stands for the latest possible time. `spec` is the section of `backups` in svc.yml.
     `command` is the shell command that will read the backup, or "" if the backup is only unpacked.
     """
+    # `knows_times` says that the `restore` command uses the variable with the wanted time.
     if not command or not spec.knows_times:
         if command:
             reason = f"`restore` of backups.{spec.name} does not use ${RESTORE_TIME}"
@@ -88,6 +89,7 @@ def _alternative_before(
             if any_instance_will_do
             else other.has_same_instance_and_section(backup)
         )
+        # A backup of another installation (framework id) of the service has other data.
         if not has_same_data or installation_of(other) != installation_of(backup):
             continue
         if other.stored.good and _end_of(other) <= timestamp:

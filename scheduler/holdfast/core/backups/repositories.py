@@ -6,6 +6,11 @@ part that could not be read, or that lacks expected backups.
 
 The functions here compare a listing with the scheduler's records, for the API and for the periodic
 check of the repositories. `RepositoryProblems` keeps the result of that check in the core.
+
+The file also has `change_password`, the core's part of `holdfast backup change-password`.
+
+The records are by *plan*, such as `backup-daily`: one for each section. A *run* is one numbered
+execution of a plan. A *finding* is a message that operators see in the service's status.
 """
 
 from collections.abc import Iterator, Mapping
@@ -38,6 +43,7 @@ def describe_read_failure(error: Failed, repository: str, index: str = "") -> st
     `index` is the directory of the repository's index, if only the index could not be read.
     """
     text = str(error).rstrip(". ")
+    # `trouble` is the error's failure code. The `env-file` has the repository's credentials.
     if error.trouble is FailureCode.WRONG_PASSWORD:
         return (
             f"{text}. To change the password, or if its folders have two, write the other one as"
@@ -57,6 +63,7 @@ def recorded_folders(
     for plan, (_, backup) in service.backups.items():
         if plan not in records:
             continue
+        # The keys of `made` are the instances that have made a good backup.
         for instance in records[plan].made:
             path = backup_folder(service.name, instance, backup.name)
             folders.add(BackupFolder(backup.repository, path))
@@ -104,13 +111,17 @@ def missing_last_backups(
     for plan, (_, spec) in service.backups.items():
         last_backups = _last_good_results(results, plan)
         if spec.member:
-            # One instance backs up for all. `keep` removes the backups that others made earlier.
+            # With `member` in svc.yml, one instance backs up for all. It then deletes old backups
+            # (`keep`), also those of other instances. So only the latest backup must exist.
             last_backups = sorted(last_backups, key=lambda item: item[1].run)[-1:]
         for name, result in last_backups:
             path = backup_folder(service.name, name, spec.name)
+            # The id is cleared when an operator deletes the backup. A directory that is missing
+            # altogether is reported by `with_vanished_folders`.
             if not result.backup_id or path not in listed_paths:
                 continue
             run_by_repository = last_runs.get(path, {})
+            # The repositories that have this backup, or a later one.
             holders = [holder for holder, run in run_by_repository.items() if run >= result.run]
             if spec.repository in holders:
                 continue

@@ -4,8 +4,9 @@ The functions here only write to the ledger (the service's records in memory). T
 the instances, create new volumes, and launch the task that restores the backup. The previous
 volumes are kept, so that the operator can return to them. The callers have checked the restore.
 
-A `BackupSource` names the backup that an instance gets. It is stored in `Pod.predecessor`, the
-description of the instance's predecessor, and `Pod.restore_source` returns it.
+A `BackupSource` names the backup that an instance gets. A restore is stored like a replacement:
+`Pod.predecessor` describes the instance as it was before. For a restore, the predecessor also has
+the backup in `source`, and `Pod.restore_source` returns that.
 """
 
 from collections.abc import Callable, Mapping
@@ -40,6 +41,10 @@ def can_reuse_volumes(ledger: Ledger, pod: Pod, source: BackupSource) -> bool:
 
     This is the case if only a failed restore has run on the volumes, and has marked them as half
     restored. The next restore empties such volumes.
+
+    The restoring task writes that mark into the volumes, and it stays until a restore succeeds. So
+    the conditions are: a restore is under way, the policy allows one here, the restoring task is
+    the only task that ever ran, and it has failed in a way that leaves the mark.
     """
     if pod.restore_source is None or pod.reservation is None or len(pod.tasks) != 1:
         return False
@@ -93,7 +98,8 @@ def restore_all(
     warnings = "".join(new_volumes.warnings_suffix(ledger, name) for name in names)
     for name in names:
         pod = ledger.pods.get(name)
-        # An instance without a reservation may be about to launch. The plans must make it wait.
+        # An instance without a reservation may be about to launch. Marking it as changed makes the
+        # plans decide on it again, so that it waits for the restore.
         ledger.changes.mark_changed(name)
         if name in sources:
             assert pod is not None
@@ -134,12 +140,14 @@ def _restart_empty(
 def begin_from_backups(ledger: Ledger, sources: Mapping[str, BackupSource]) -> None:
     """Create the records of a new service's instances that begin with backups (by instance).
 
-    The deploy plan's one-time tasks, which prepare empty volumes, count as done (`spared`).
+    The deploy plan's one-time tasks, which prepare empty volumes, count as done.
     """
     for name, source in sources.items():
         pod_type, index = type_and_index(name)
         spec = ledger.service.pod(pod_type)
         deploy_tasks = planned_tasks(ledger.service, pod_type, index)
+        # `ends` is true for a task that ends by itself. It counts as done under the current
+        # definition.
         skipped_tasks = {task: ledger.target_id for task in deploy_tasks if spec.ends(task)}
         # A new instance has no predecessor. This empty one only carries the backup.
         predecessor = Predecessor("", "", source)

@@ -11,6 +11,12 @@ likely to succeed. `commands/restore.py` uses `RestoreChecker` in these steps:
 A check that has no result yet raises `RestoreCheckPending`. The command then runs again from its
 start in the next step of the core. Meanwhile `protect_backups` keeps running backup tasks from
 deleting the chosen backups, which they do according to `keep` in svc.yml.
+
+`describe_restore_times` answers `holdfast backup times`, with the same check on an agent.
+
+In a command, `target` is the backup id that the operator has typed, and `found` is the list of all
+backups, which the API has read. `restore-check` is a shell command in svc.yml that says whether a
+restore would succeed, and which points in time it can reach.
 """
 
 from collections.abc import Mapping
@@ -117,6 +123,8 @@ class RestoreChecker:
         restore = _restore_of(choice)
         for name in restore.sources:
             pod = require_pod(ledger, name)  # refuses an unknown instance
+            # An instance that is restored alone must have been deployed, or be in a restore
+            # already.
             if not command.all and pod.restore_source is None and not _was_deployed(pod):
                 raise CannotRestore(
                     f"{pod.name} has never been deployed completely. Repeat the command when it has"
@@ -150,6 +158,7 @@ class RestoreChecker:
             now=now,
         )
         text = f"Backup {named.id} has the data of {earliest_restore_time(named)}"
+        # `knows_times`: the `restore` command can replay an archived log up to a point in time.
         if not choice.spec.knows_times:
             return f"{text}. It cannot be restored to any other time"
         restore = _restore_of(choice)
@@ -186,7 +195,9 @@ class RestoreChecker:
         A forced restore has not waited for running backups. Their tasks must be killed at once,
         and not after the `shutdown-delay` of their instances.
         """
-        self.protect_backups(command, restore, now)  # only so that the next call sees this restore
+        # `give_way_to_restores` ends the backup tasks that could delete a protected backup. So
+        # protect the backups of this restore, just for that call.
+        self.protect_backups(command, restore, now)
         give_way_to_restores(self._ledger, now)
         self.unprotect_backups(command)
         self._forget_answers(restore)
@@ -202,6 +213,7 @@ class RestoreChecker:
         Raises CannotRestore if a check has failed, and RestoreCheckPending until all have ended.
         """
         ledger = self._ledger
+        # Ask all agents before looking at any answer, so that the checks run at the same time.
         checked = self._checkable_sources(restore)
         answers = {
             name: self._agent_checks.ask(name, source.backup, now, source)
@@ -271,6 +283,7 @@ class RestoreChecker:
     def _check_room(self, command: RestorePod, restore: PlannedRestore) -> list[str]:
         """Refuse unless new volumes can be created and the data fits. Return warnings."""
         spec = restore.choice.pod
+        # Replicated volumes are in Ceph, and not on an agent.
         if spec.data_outlives_agent:
             return self._check_room_in_storage(restore)
         if not spec.volumes:
@@ -280,11 +293,13 @@ class RestoreChecker:
     def _check_room_on_agents(self, command: RestorePod, restore: PlannedRestore) -> list[str]:
         """Do `_check_room` for local volumes, which need a new reservation on an agent."""
         ledger = self._ledger
+        # 1. An instance keeps its reservation if only a failed restore has written to its volumes.
         reservations: dict[str, Reservation] = {}
         for name, source in restore.sources.items():
             pod = ledger.pods[name]
             if can_reuse_volumes(ledger, pod, source) and pod.reservation:
                 reservations[name] = pod.reservation
+        # 2. The other instances need new reservations. Simulate their placement.
         to_place = [name for name in restore.names if name not in reservations]
         if to_place:
             spec = restore.choice.pod
@@ -295,6 +310,7 @@ class RestoreChecker:
             except CannotRestore:
                 self._wait_for_retried_restores(restore)
                 raise
+        # 3. The data of each backup must fit into the volumes of its reservation.
         warnings = []
         for name, backup in restore.choice.backups.items():
             reservation = reservations[name]
@@ -310,7 +326,8 @@ class RestoreChecker:
     def _wait_for_retried_restores(self, restore: PlannedRestore) -> None:
         """Raise RestoreCheckPending while an instance retries an earlier restore that has failed.
 
-        When that try has failed too, its volumes can be reused, and no further room is needed.
+        This is called when the agents lack room. The volumes of a failed restore can be reused, but
+        only while no task runs on them. So once this try has failed too, no further room is needed.
         """
         for name, source in restore.sources.items():
             pod = self._ledger.pods[name]
@@ -334,6 +351,7 @@ class RestoreChecker:
             if warning := check_backup_fits(backup, sizes, _grow_advice(name), enforced=True):
                 warnings.append(warning)
         total_bytes = sum(backup.manifest.size for backup in backups.values() if backup.manifest)
+        # If one backup fills all instances, each of them needs room for its data.
         copies = len(restore.names) if restore.choice.first_fills_others else 1
         if reason := why_no_room(ledger, spec, copies * total_bytes / MB):
             raise CannotRestore(reason)
@@ -347,17 +365,19 @@ class RestoreChecker:
         ledger = self._ledger
         spec = restore.choice.spec
         plan = backup_task(spec.name)  # the plan and its task have the same name
+        # The instances that made the chosen backups.
         makers = [instance_that_made(name, source) for name, source in restore.sources.items()]
         for name, pod in ledger.pods.items():
             task = pod.task(plan)
             if task is None or not task.live or mode_of(pod, task, spec) is not Mode.BACK_UP:
                 continue
+            # A backup that deletes nothing may finish before its instance stops.
             is_restored = name in restore.names
             if is_restored and not removes_old_backups(spec):
                 raise RestoreCheckPending(
                     f"{name} is making a backup, which `holdfast plan stop {plan}` ends"
                 )
-            # `give_way.py` ends these backups while the command waits.
+            # A backup that could delete a chosen one is ended by `give_way.py` meanwhile.
             if is_restored or any(
                 may_remove_backups_of(ledger, pod, spec.name, maker) for maker in makers
             ):
@@ -380,10 +400,14 @@ class RestoreChecker:
             results = ledger.results.get((plan, name))
             if pod is None or results is None:
                 continue
+            # Do not wait for an instance that is being replaced or restored, or whose server is
+            # back.
             if pod.predecessor is not None or _has_running_server(pod, plan):
                 continue
             if any(task.failure_count and not task.plan_run for task in pod.tasks):
                 continue  # the server has started since the backup, and has failed
+            # Wait while a try to back up is running, and for RETURN_SECONDS after its end. `began`
+            # and `ended` are times, and are 0 until then.
             for result in results.results:
                 if result.began and now < (result.ended or now) + RETURN_SECONDS:
                     raise RestoreCheckPending(

@@ -2,8 +2,8 @@
 
 A restore can succeed with *caveats*: warnings, as bit flags, such as "nothing was restored" or "the
 data was saved under another host name". The restore runs in the backup's task, whose record is
-replaced by the task's next launch. So the result is copied to `ledger.observed`, which is not
-stored. It stays there until the instance leaves its reservation.
+replaced by the task's next launch. So the result is copied to `ledger.observed`, which only this
+scheduler process has. It stays there until the instance leaves its reservation.
 """
 
 from collections.abc import Iterable, Iterator
@@ -28,20 +28,24 @@ def update_restore_results(ledger: Ledger, changed_names: Iterable[str]) -> Iter
         pod = ledger.pods.get(name)
         previous = restores.results.get(name)
         reservation_id = pod.reservation.resource_id if pod and pod.reservation else ""
+        # 1. Forget a result that belongs to a reservation which the instance has left.
         if previous is not None and previous.resource_id != reservation_id:
             restores.results = restores.results.delete(name)
             previous = None
         if pod is None or not reservation_id:
             continue
-        if previous is not None:  # the instance's host name may have changed
+        # 2. Renew the text of a kept result, because the instance's host name may have changed.
+        if previous is not None:
             restores.results = restores.results.set(name, _with_current_text(ledger, pod, previous))
+        # 3. Take a new result from a finished restore task.
         for task in pod.tasks:
-            # A backup's task has a `run` for all its other work: backups, tests and checks.
+            # A backup's task has a `plan_run` for all its other work: backups, tests and checks.
             is_restore = task.name in ledger.service.backups and not task.plan_run
             if not is_restore or task.state is not TaskState.FINISHED:
                 continue
             result = _with_current_text(ledger, pod, _reported_result(task, reservation_id))
             restores.results = restores.results.set(name, result)
+            # Log only while the restore is under way, and not an old result after a takeover.
             if result != previous and name in ledger.index.restore_sources:
                 yield Log(result.text, warning=bool(result.caveats))
 
@@ -49,6 +53,7 @@ def update_restore_results(ledger: Ledger, changed_names: Iterable[str]) -> Iter
 def _reported_result(task: Task, reservation_id: str) -> RestoreResult:
     """Return the result as the finished task has reported it, still without a text."""
     end = backup_end(task)
+    # With caveats, the whole message describes them. Otherwise keep the part after the colon.
     details = end.description if end.caveats else end.description.partition(": ")[2]
     return RestoreResult(
         task=task.name,
@@ -74,10 +79,14 @@ def _with_current_text(ledger: Ledger, pod: Pod, result: RestoreResult) -> Resto
 def _for_current_hostname(ledger: Ledger, pod: Pod, caveats: int, details: str) -> tuple[int, str]:
     """Return the caveats and their details, corrected for the instance's current host name.
 
-    The warning about another host name ends when the instance has the backup's host name.
+    Some servers find their data only under the host name that they had at the backup. So a restore
+    under another name warns, with both names in the text. If the instance has the backup's host
+    name by now, the warning is removed. If svc.yml sets a third name, the warning is rewritten with
+    it.
     """
     if not caveats & Caveat.OTHER_HOSTNAME:
         return caveats, details
+    # Find the sentence of that warning in the details.
     match = HOSTNAME_WORDS.search(details)
     if match is None or not pod.tasks or pod.reservation is None:
         return caveats, details

@@ -4,6 +4,8 @@ A restore keeps the previous volumes, so each instance needs its disk space a se
 memory and ports become free when it stops. To find out whether that works, this module places the
 instances in a simulation, on the free resources that the master has reported (`Room`). Nothing is
 reserved. Without this check, a server could stop and then wait for an offer forever.
+
+`require_free_disk_space` adds a check of the free space that was really measured on a disk.
 """
 
 from collections.abc import Mapping, Sequence
@@ -48,6 +50,7 @@ def simulate_new_reservations(
     unplaced = [name for name in moving if not simulation.try_place(name, same_agent=False)]
     if not unplaced:
         return simulation.reservations
+    # `unknown` is the reason why the free resources could not be read, or "".
     if room.unknown:
         raise CannotRestore(
             f"it is not known whether the agents have room for new volumes: {room.unknown}. Repeat"
@@ -85,7 +88,8 @@ def require_free_disk_space(
         usage = ledger.observed.volume_use.get(volume.id)
         if usage is None:
             continue
-        # With an XFS quota, the executor measures the volume and not the disk.
+        # `usage.disk` is the size in MB of the file system that the executor sees. With an XFS
+        # quota that is only the volume's size, which says nothing about the disk.
         is_of_entire_disk = usage.disk > volume.size_mb + 1
         if is_of_entire_disk and usage.free * MB < manifest.size:
             raise CannotRestore(
@@ -161,6 +165,7 @@ class _PlacementSimulation:
         if any(task.running for task in pod.tasks):
             # No offer may have confirmed the resources yet, but running tasks prove them.
             reservation = reservation.with_all_existing()
+        # Count only the parts of the reservation that are known to exist on the agent.
         free.add_as_unreserved(reservation.surely_existing)
         pool.set_free(free)  # makes `free` the pool's remaining resources
 
@@ -182,6 +187,7 @@ class _PlacementSimulation:
         for pool in self._pools:
             if same_agent and (home is None or home.hostname != pool.hostname):
                 continue
+            # Unless svc.yml names a region, the instance stays in the region of its current agent.
             region = ledger.service.region or (current or pool).region
             # A host that is closed to new instances, as for maintenance, gives a refusal.
             outcome = maintenance_refusal(ledger, pool.hostname) or place_new_instance(

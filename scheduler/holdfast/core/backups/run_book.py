@@ -6,7 +6,11 @@ each pod instance gets a *turn*, in which it makes a *try* that ends with a resu
 
 The ledger (the service's records in memory) has a log of the plan's runs, and the results of each
 instance. A run is *closed* when it gives no more turns. Its field `rest` is then the result code of
-all instances that have no result of their own. The stored field `words` is a result's message.
+all instances that have no result of their own. For example, `rest` is SUPERSEDED if the next run
+began before these instances had their turn.
+
+The ledger also has the plan's *overrides*, which are the stored effects of operators' commands, and
+the current turns of each instance (`ledger.turns`).
 """
 
 from collections.abc import Sequence
@@ -80,6 +84,7 @@ class RunBook:
     @property
     def overrides(self) -> PlanOverrides:
         """The stored number and parameters of the latest run, and whether the plan is paused."""
+        # A plan that was never started counts as paused (`interrupted`).
         return self.ledger.plan_overrides.get(self.plan, PlanOverrides(self.plan, interrupted=True))
 
     @property
@@ -97,6 +102,7 @@ class RunBook:
         """Return the instances that svc.yml asks for. With a `run`, only those in the run."""
         if run is None:
             return self._names
+        # A run covers either the one instance `only`, or the first `count` instances.
         if run.only:
             return [run.only] if run.only in self._names else []
         return self._names[: run.count]
@@ -148,6 +154,7 @@ class RunBook:
 
     def lacks_memory(self, name: str) -> bool:
         """Return whether a try ran out of memory, and the instance still has the same memory."""
+        # The memory that the instance had when a try ran out of it; 0 after a success.
         killed_at_mb = self.results_of(name).killed_at_mb
         return bool(killed_at_mb) and killed_at_mb == self.memory_mb(name)
 
@@ -187,6 +194,7 @@ class RunBook:
         # A pause matters only if it includes the backup's task.
         is_task_paused = self.task_name in ledger.paused.get(name, ())
         ignored = [] if is_task_paused else [Activity.PAUSE]
+        # The operations on the instance that rule out a backup (REFUSE), and do not just delay it.
         if conflict := why_blocked(ledger, Activity.BACKUP, name, REFUSE, ignored=ignored):
             return conflict
         if pod is None or not pod.tasks or is_down(ledger, pod):
@@ -198,8 +206,9 @@ class RunBook:
     def is_wanted_by_operator(self, name: str, run: BackupRun) -> bool:
         """Return whether an operator, and not only the schedule, wants the instance's try.
 
-        That is also so in a scheduled run that has superseded an operator's run before the instance
-        got its turn.
+        A scheduled run inherits the operator's wish. Example: an operator starts run 7, and the
+        schedule starts run 8 before `db-2` has had its turn. The try of `db-2` in run 8 then counts
+        as wanted.
         """
         if not run.scheduled:
             return True
@@ -213,7 +222,16 @@ class RunBook:
         return False
 
     def turn_obstacle(self, name: str, run: BackupRun, now: float) -> TurnObstacle | None:
-        """Return why the instance cannot take its turn in the run, or None if it can."""
+        """Return why the instance cannot take its turn in the run, or None if it can.
+
+        The obstacles, in the order of the checks:
+
+        1. Other backup work, which ends by its own time limit.
+        2. The instance is down.
+        3. The backup's previous task has not ended.
+        4. Another operation on the instance is under way.
+        5. The server was stopped for a backup lately, and only the schedule wants to stop it again.
+        """
         ledger = self.ledger
         results = self.results_of(name)
         if reason := self._why_other_backup_work_conflicts(name, results):
@@ -245,7 +263,10 @@ class RunBook:
         if (running_try := results.running) is not None:
             return f"it is still busy with run {running_try.run}"
         for turn in ledger.turns.get(name, {}).values():
-            # The backup commands of two sections would share files in the sandbox, and locks.
+            # Another turn of the instance conflicts if both make backups, because their commands
+            # would share files in the sandbox, and locks. It also conflicts if it needs the same
+            # task, or if either turn stops the server. A plan that makes backups has the name of
+            # its task.
             both_back_up = turn.plan == turn.task and not self.is_test_restore
             uses_same_task = turn.task == self.task_name
             if (
@@ -256,10 +277,12 @@ class RunBook:
             ):
                 return f"it is busy with {turn.plan}"
         if not self.is_test_restore:
+            # A restore command waits for its checks. This backup could delete the one that it
+            # needs.
             if ledger.observed.restores.would_stop(name) and removes_old_backups(self.backup):
                 return "it is about to be restored"
             return None
-        # A running backup could delete the backup that is to be tested.
+        # A running backup deletes old backups (`keep`), possibly the one that is to be tested.
         for other_name in ledger.turns:
             pod = ledger.pods.get(other_name)
             if pod is not None and may_remove_backups_of(ledger, pod, self.backup.name, name):
@@ -274,6 +297,7 @@ class RunBook:
         for name in self.instance_names(run):
             results = self.results_of(name)
             result = results.of_run(run.number)
+            # No retry follows, so a failure becomes final. `deadline` was the time of the retry.
             if result is not None and result.code is ResultCode.RETRYING:
                 self.put_result(results, replace(result, code=ResultCode.FAILED, deadline=0.0))
             elif result is None or result.code is ResultCode.WAITING:
@@ -286,6 +310,7 @@ class RunBook:
                         run.number, blocker.code, ended=now, message=blocker.message
                     )
                     self.put_result(results, skipped)
+                # An instance without a stored result needs none, because the run's `rest` applies.
                 elif result is not None:
                     self.put_result(results, replace(result, code=rest, ended=now))
         self.put_run(replace(run, rest=rest))

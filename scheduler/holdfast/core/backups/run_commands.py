@@ -6,6 +6,9 @@ They only change records, through the plan's `RunBook`. The plan's `BackupRunner
 
 The plan's *overrides*, the stored effects of operators' commands, also keep the number and the
 parameters of the latest run, and whether it is paused. Release 0.3.0 reads them after a downgrade.
+
+A run is *closed* when it gives no more turns. Its field `rest` is None until then. Afterwards it is
+the result code of the instances that got no turn. `book.log` has the recent runs.
 """
 
 from collections.abc import Iterable, Mapping
@@ -45,7 +48,8 @@ def start_run(
     )
     book.put_run(run)
     if not only:
-        # The schedule counts from this run. A start ends a suspension by `stop`, not by `pause`.
+        # The next scheduled run counts from now. If `plan stop` had suspended the schedule, this
+        # start resumes it. After `plan pause` the schedule stays suspended.
         suspended = book.log.suspended if book.log.suspended is Suspension.PAUSE else None
         ledger.put_runs(replace(book.log, due_from=now, suspended=suspended))
     ledger.put_plan_overrides(
@@ -136,6 +140,6 @@ def skip_instances(book: RunBook, names: Iterable[str], now: float) -> bool:
                 book.results_of(name), BackupResult(run.number, ResultCode.FORCED, ended=now)
             )
     if has_changed:
-        # A new log object makes the plan's runner read the results again.
+        # The plan's runner reloads the results when the log is another object. So store a copy.
         book.ledger.put_runs(replace(book.log))
     return has_changed

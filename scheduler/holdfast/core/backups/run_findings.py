@@ -4,8 +4,9 @@ A *finding* is a message that operators see in the service's status. `BackupSche
 findings for each plan. The plan's `RunBook` gives access to its settings and its stored results.
 
 Of an instance's results, `last` is the last try that ended, and `good` the last that succeeded. In
-a result, `trouble` is the failure code (0 for none) and `words` is the message. `caveats` are the
-warnings of a success. With `member` in svc.yml, one instance backs up for all.
+a result, `failure_code` is 0 without a failure, and `caveats` are the warnings of a success.
+`began` and `ended` are times, and `run` is the number of the plan's execution. With `member` in
+svc.yml, one instance backs up for all.
 """
 
 from collections.abc import Iterator
@@ -36,6 +37,7 @@ def failure_findings(book: RunBook, now: float) -> Iterator[BackupFinding]:
         covered_until_run = max(good_runs, default=0)
     for results in all_results:
         running_try = results.running
+        # `killed_at_mb` is not 0 from a try that ran out of memory until the next success.
         has_failed = results.killed_at_mb or (results.last and results.last.failure_code)
         if running_try is None and not has_failed:
             continue
@@ -96,6 +98,7 @@ def _failure_message(
     ago = f"{duration(max(0.0, now - last_try.ended))} ago"
     if not book.is_test_restore:
         return f"{book.plan} of {name} failed {ago}: {last_try.message}"
+    # The test has shown a bad backup, which `unreliable.py` reports.
     if last_try.failure_code in limits.BAD_BACKUP_CODES:
         return None
     return f"{book.plan} of {name} could not test the backup {ago}: {last_try.message}"
@@ -111,6 +114,7 @@ def warning_findings(book: RunBook, now: float) -> Iterator[BackupFinding]:
         yield BackupFinding(
             BackupFindingKind.SUSPENDED, BackupSubject(book.plan, book.pod_spec.type), now, text
         )
+    # A replacement loses data only if no other instance holds a copy (`min-serving-copies`).
     each_has_own_data = not book.backup.member and book.pod_spec.min_serving_copies is None
     if not book.is_test_restore and each_has_own_data:
         yield from _replaced_without_restore(book, now)
@@ -192,6 +196,7 @@ def _replaced_without_restore(book: RunBook, now: float) -> Iterator[BackupFindi
     for name, departure in last_departures.items():
         if record is None or name not in record.made or ledger.position_if_wanted(name) is None:
             continue  # the instance never had a backup, or svc.yml no longer has the instance
+        # `volume` is the id of the kept volume with the previous data, or "" if none is kept.
         if departure.code in REPLACEMENT_CODES and departure.volume:
             ago = duration(max(0.0, now - departure.at))
             text = (

@@ -12,8 +12,8 @@ Only the latest run gives turns. Each of its unfinished instances is in one of f
 With `member` in svc.yml, one instance backs up for all. An instance in which the `member` command
 fails leaves the backup to another (result LEFT). The first success closes the run.
 
-In the stored records, a run's `rest` is None while the run gives turns. A result's `trouble` is its
-failure code, and `words` is its message.
+A run is *closed* when it gives no more turns. Its field `rest` is None until then, and afterwards
+the result code of the instances that got no turn. The run *ends* when its last try has ended.
 """
 
 from collections.abc import Iterable
@@ -35,7 +35,9 @@ RECHECK_SECONDS = 10.0
 """How often blocked instances are checked again, even if their records have not changed."""
 
 MAX_CHECKS_PER_STEP = 4 * SLICE
-"""For how many queued, and how many blocked, instances one step checks whether they can start."""
+"""One step checks at most this many queued instances, and this many blocked ones.
+
+SLICE is the number of instances that the core usually processes in one step."""
 
 
 class BackupRunner:
@@ -77,9 +79,11 @@ class BackupRunner:
         if not self._running:
             return
         running_tries = {name: book.results_of(name).running for name in self._running}
+        # A try has `began` once its task is launched, or its server is stopped.
         if any(result is not None and result.began for result in running_tries.values()):
             self._last_active_at = now
         for name, result in running_tries.items():
+            # The site's policy may have changed, and forbid the running try.
             reason = book.why_forbidden(name) if result is not None else None
             if reason:
                 tries.cancel_try(book, name, ResultCode.CANCELLED, reason, now)
@@ -103,6 +107,7 @@ class BackupRunner:
             one_backs_up_for_all = book.backup.member and not book.is_test_restore
             if one_backs_up_for_all and self._queue_fallback_member(latest_run):
                 self._give_turn(latest_run, now)
+        # End each run that has no running try and no waiting instance.
         unfinished_numbers = self._runs_with_running_tries()
         if self._queue or self._blocked_since or self._retry_at:
             unfinished_numbers.add(latest_run.number)
@@ -140,6 +145,7 @@ class BackupRunner:
         self._blocked_since = {}
         self._retry_at = {}
 
+        # 1. Find the running tries of all runs.
         all_results = book.all_results()
         for results in all_results:
             if results.running is not None:
@@ -147,7 +153,10 @@ class BackupRunner:
                 tries.set_turn(book, results.instance, results.running)  # turns are not stored
         if run is None or run.ended:
             return
+        # 2. Queue the unfinished instances of the latest run. A blocked instance stays blocked, so
+        # that its time limit does not begin again.
         result_by_name = {results.instance: results.of_run(run.number) for results in all_results}
+        # The result of an instance without a stored one: WAITING, unless the run is closed.
         default_result = run.result(None)
         for name in book.instance_names(run):
             self._queue_if_unfinished(name, result_by_name.get(name) or default_result)
@@ -163,7 +172,9 @@ class BackupRunner:
             self._retry_at[name] = result.deadline
 
     def _on_instance_changed(self, name: str, now: float) -> None:
+        """Handle a server that ran out of memory, a stray task, and an obstacle that may end."""
         book = self.book
+        # If the server ran out of memory during a try, that try counts as the cause, and fails.
         tries.blame_try_for_memory_kill(book, name)
         if name in self._retry_at and book.lacks_memory(name):
             # The previous call has made the failure final. Reload, so that the retry is dropped.
@@ -252,7 +263,12 @@ class BackupRunner:
         return False
 
     def _give_turn(self, run: BackupRun, now: float) -> None:
-        """Give the turn to the first queued instance that can take it."""
+        """Give the turn to the first queued instance that can take it.
+
+        The instances before it leave the queue. An instance that the site's policy forbids is
+        cancelled. An instance that would run out of memory again fails, unless an operator wants
+        the try. An instance that is down or busy becomes blocked.
+        """
         book = self.book
         if not self._queue or self._is_turn_taken(run, now):
             return
@@ -281,7 +297,9 @@ class BackupRunner:
     def _queue_fallback_member(self, run: BackupRun) -> bool:
         """Queue an instance that has left the backup to another, if no other instance makes it.
 
-        Its next try skips the `member` command (`anyone`). Return whether an instance was queued.
+        For example, `member` may accept only replicas, and all replicas are down. A backup by the
+        leader is then better than none. The result gets the flag `anyone`, with which the next try
+        skips the `member` command. Return whether an instance was queued.
         """
         book = self.book
         if self._queue or run.number in self._runs_with_running_tries():
@@ -297,7 +315,10 @@ class BackupRunner:
         return False
 
     def _with_suspects_last(self, names: Iterable[str]) -> list[str]:
-        """Return the names in their order, but those whose data may be damaged at the end."""
+        """Return the names in their order, but those whose data may be damaged at the end.
+
+        Such a *suspect* is an instance whose last backup has failed its test restore.
+        """
         suspected = suspects(self.book)
         if not suspected:
             return list(names)
@@ -307,7 +328,8 @@ class BackupRunner:
         book = self.book
         book.put_run(replace(run, ended=now))
         if run.number == book.overrides.run and run.rest is not ResultCode.CANCELLED:
-            # Mark the steps as done, or release 0.3.0 would repeat the run after a downgrade.
+            # Release 0.3.0 knows a run only from the plan's overrides. Mark all plan steps as done
+            # there, or that release would repeat the run after a downgrade.
             steps = (
                 (book.pod_spec.type, step_name(name, (book.task_name,)))
                 for name in book.instance_names()

@@ -4,8 +4,9 @@ To restore all instances of a pod type, the operator names the backup of one ins
 instances get their backups of the same *run*, which is one execution of the backup for all of them.
 
 Each backup has the number of its run. But the numbers begin again if the scheduler's records are
-lost. So of another instance's backups, only the two that are nearest in time to the named backup
-can be of the same run. A backup's *manifest* is its stored description. Old backups have none.
+lost. An old backup may therefore have the same number by chance. So of another instance's backups,
+only two are considered: the last before the `named` backup, and the first after it. A backup's
+*manifest* is its stored description. Old backups have none.
 """
 
 from collections.abc import Iterable, Sequence
@@ -100,6 +101,10 @@ def _backup_for(instance: str, named: Backup, listing: BackupListing) -> Backup:
     """Return the instance's backup of the named backup's run, or else its last good earlier backup.
 
     A later backup is never chosen, because it may have the damage that the restore is to undo.
+
+    1. Take the backup of the same run, if the listing has one.
+    2. Refuse if a part of the repository could not be listed (a *gap*), because it may have one.
+    3. Take the last good earlier backup, unless its time is doubtful or `count` was different then.
     """
     if instance == named.instance:
         return named
@@ -115,6 +120,8 @@ def _backup_for(instance: str, named: Backup, listing: BackupListing) -> Backup:
             )
     fallback = next((backup for backup in reversed(earlier) if backup.stored.good), None)
     if fallback is not None:
+        # An earlier time with a higher run number has two explanations: the numbers began again, or
+        # an agent's clock was wrong. If the times are close, the backup may really be later.
         is_of_later_run = fallback.run > named.run > 0
         if is_of_later_run and named.at - fallback.at < MAX_CLOCK_ERROR_SECONDS:
             raise CannotRestore(

@@ -6,7 +6,9 @@ plan has a `BackupRunner`, which takes its runs through the pod instances, and a
 gives access to its records. If scheduled times were missed, one run starts at once in their place.
 
 The summary has two parts. The stored `BackupRecord` of each section has the times of the last good
-backups and of the last test restores. The *findings* are the problems that operators are shown.
+backups and of the last test restores. The *findings* are the problems that operators are shown. The
+summary is renewed at once after an *urgent change*, such as the start or the end of a run, and
+otherwise at intervals.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
@@ -112,6 +114,8 @@ class BackupSchedule:
             self._changes, len(self._changes) if all_changes else MAX_CHANGES_PER_STEP
         )
         if changed_names:
+            # Note which instances have left their data, so that their earlier backups no longer
+            # count.
             record_data_departures(self._ledger, now)
             self._pending_log_lines += update_restore_results(self._ledger, changed_names)
         for runner in self._runners:
@@ -155,6 +159,7 @@ class BackupSchedule:
     def _should_start(self, runner: BackupRunner, now: float) -> bool:
         if not self._is_due(runner.book, now):
             return False
+        # No run starts if the site's policy forbids the backup of every instance.
         return runner.allows_next_run(now) and not runner.book.why_all_forbidden()
 
     def _is_due(self, book: RunBook, now: float) -> bool:
@@ -164,10 +169,13 @@ class BackupSchedule:
             return False
         if now < self._retry_start_at.get(book.plan, 0.0):
             return False
+        # The next run is due at the schedule's first time after `due_from`, usually the last start.
         counted_from = log.due_from
         if not log.runs and log.due_from:
-            # The first run counts from when there was something to back up. 0 means "at once".
+            # The first run counts from `record.since`, when there first was something to back up. A
+            # `due_from` of 0 stays, because it means that the run is due at once.
             counted_from = max(log.due_from, record.since)
+        # A test restore needs an existing backup, and is due at the interval `verify_every`.
         if book.is_test_restore:
             return (
                 bool(record.last_existing_by_instance)
@@ -200,9 +208,8 @@ class BackupSchedule:
         self._summarized_results = ledger.results
         self._summarized_at = now
 
-        record_data_departures(
-            ledger, now
-        )  # the policy may just have got the rule `max-backup-age`
+        # Departures are recorded only under the policy's rule `max-backup-age`, which may be new.
+        record_data_departures(ledger, now)
         records = dict(ledger.backups)
         for book in books:
             record = records.get(book.task_name) or BackupRecord(book.task_name, now)
@@ -253,6 +260,7 @@ def _with_last_backups(record: BackupRecord, book: RunBook) -> BackupRecord:
     newest_remaining = dict(record.left)  # only of instances whose last backup is lost
     for results in book.all_results():
         name = results.instance
+        # `good` is the instance's last successful try.
         if results.good is not None and results.good.began > made_at.get(name, 0.0):
             made_at[name] = results.good.began
             newest_remaining.pop(name, None)
@@ -264,6 +272,7 @@ def _with_last_tests(record: BackupRecord, book: RunBook) -> BackupRecord:
 
     A test that failed for another reason, such as an unreachable repository, changes nothing.
     """
+    # `trials` has the last test restore of each instance. Its `fault` is None if it passed.
     tests = dict(record.trials)
     for results in book.all_results():
         name = results.instance
@@ -274,8 +283,9 @@ def _with_last_tests(record: BackupRecord, book: RunBook) -> BackupRecord:
         if last_try.code is ResultCode.VERIFIED:
             if _clears_fault(book, name, last_try, earlier_fault):
                 tests[name] = RestoreTestResult(last_try.began)
-        elif last_try.failure_code in BAD_BACKUP_CODES:  # the try's failure code
-            # The fault's subject is the backup that an operator chose for the first failed test.
+        elif last_try.failure_code in BAD_BACKUP_CODES:
+            # The fault's `subject` is the id of the backup whose test failed first, or "" if that
+            # test took the newest backup. `_clears_fault` compares later tests with it.
             backup_id = earlier_fault.subject if earlier_fault else last_try.backup_id
             fault = Cause(CauseCode.TRIAL_FAILED, last_try.message, backup_id)
             tests[name] = RestoreTestResult(last_try.began, fault)

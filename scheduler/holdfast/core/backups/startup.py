@@ -6,11 +6,14 @@ test restore (`verify-NAME`), in which each pod instance makes one or more *trie
 the ledger (the service's records in memory) may need four corrections:
 
 1. They are about a plan or an instance that svc.yml no longer has.
-2. Release 0.2.0 or 0.3.0 has started the latest run, and stored it only in the plan's overrides.
+2. Release 0.2.0 or 0.3.0 has started the latest run, and stored it only in the plan's *overrides*:
+   the record of operators' commands, with a run's number, start and completed steps.
 3. They have times in the future, because the clock of the previous scheduler was ahead.
 4. A server is stopped for its backup, but svc.yml no longer has `snapshot: stop`.
 
-In a stored result, `trouble` is the failure code and `words` is the message.
+Each plan has a log of its runs, and one result for each instance and run. A run's `rest` is None
+until the run is closed, which means that it starts no more tries. The `BackupRecord` of a section
+has the times of the last good backups (`made`), and the last test restores (`trials`).
 """
 
 from dataclasses import replace
@@ -51,6 +54,7 @@ def prepare_run_books(ledger: Ledger, now: float) -> list[RunBook]:
     _drop_obsolete_records(ledger, pod_types, now)
     books = [RunBook(ledger, plan) for plan in pod_types]
     for book in books:
+        # A plan without a log gets an empty one. Its schedule counts from the last known start.
         if book.plan not in ledger.runs:
             record = ledger.backups.get(book.task_name)
             since = record.since if record is not None else now
@@ -74,6 +78,7 @@ def _drop_obsolete_records(ledger: Ledger, pod_types: dict[str, str], now: float
     for plan in [plan for plan in ledger.runs if plan not in pod_types]:
         ledger.drop_runs(plan)
     for (plan, name), results in sorted(ledger.results.items(), key=lambda item: item[0]):
+        # Keep the results if svc.yml still has both the plan and the instance.
         if pod_types.get(plan) == type_of(name) and ledger.position_if_wanted(name) is not None:
             continue
         section = plan.partition("-")[2]
@@ -143,7 +148,17 @@ def _cancel_recorded_run(book: RunBook, now: float) -> None:
 def _result_under_old_release(
     book: RunBook, run: BackupRun, name: str, now: float
 ) -> BackupResult | None:
-    """Derive an instance's result in the imported run. Return None if its try has not begun."""
+    """Derive an instance's result in the imported run. Return None if its try has not begun.
+
+    The old release stored no results, so they follow from other records. The first case decides:
+
+    1. The instance has a backup from after the start of the run: MADE.
+    2. Its plan step is not complete: RUNNING if the task was launched or the server stopped.
+    3. It has a test restore from after the start of the run: the outcome of that test.
+    4. One instance backs up for all (`member`): LEFT, which means left to another instance.
+    5. Its task has failed: FAILED.
+    6. Otherwise an operator must have declared the step complete: FORCED.
+    """
     ledger = book.ledger
     overrides = book.overrides
     record = ledger.backups.get(book.task_name) or BackupRecord(book.task_name, now)
@@ -151,6 +166,7 @@ def _result_under_old_release(
     task = task_of(ledger, name, book.task_name)
     was_launched = task is not None and RunId.of(task) == RunId(book.plan, run.number)
 
+    # -1 stands for no backup. `run.began` is 0 if the start of the run is not known.
     made_at = record.made.get(name, -1.0)
     if not book.is_test_restore and made_at >= run.began > 0:
         return BackupResult(
@@ -237,6 +253,7 @@ def _correct_times_of_results(book: RunBook, now: float) -> None:
             results=tuple(_corrected_result(book, result, now) for result in results.results),
             last=results.last and _corrected_result(book, results.last, now),
             good=results.good and _corrected_result(book, results.good, now),
+            # The time until which the server is not stopped again was computed from that end.
             rests_until=0.0 if ended_in_future else results.rests_until,
         )
         if corrected != results:

@@ -21,18 +21,18 @@ def suspects(book: RunBook) -> set[str]:
         return set()
     backups = _made_backups(book)
     suspected: set[str] = set()
+    # Go through the tests in their order, so that the last test of a backup decides.
     for test in _test_restores_oldest_first(book):
         candidates = [(name, backup) for name, backup in backups if _could_test(test, backup)]
         if not candidates:
             continue
+        # The test has read the newest of the backups that it could have read.
         maker, tested_backup = max(candidates, key=lambda candidate: candidate[1].began)
         if tested_backup != book.results_of(maker).good:
             continue  # the instance has made another backup since
         if test.code is ResultCode.VERIFIED:
             suspected.discard(maker)
-        elif (
-            test.failure_code == FailureCode.COMMAND_FAILED
-        ):  # `trouble` is the stored failure code
+        elif test.failure_code == FailureCode.COMMAND_FAILED:
             suspected.add(maker)
     return suspected
 

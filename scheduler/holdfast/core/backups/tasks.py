@@ -43,10 +43,13 @@ def request_kill(ledger: Ledger, name: str, task_name: str, reason: str, now: fl
     grace_seconds = next((spec.kill_grace_period for spec in specs if spec.name == task_name), 0)
     stopping_task = replace(
         task,
+        # The core kills each task that has a `stop_cause`.
         stop_cause=task.stop_cause or Cause(CauseCode.PLAN_STOPPED, reason),
-        # Clients do not use this task. If it is not ready, `shutdown-delay` does not apply.
+        # A ready task is killed only after `shutdown-delay`, which lets clients leave. This task
+        # has no clients, so skip that delay.
         ready=False,
-        # After this time, a stopped server no longer waits for the task's end.
+        # A server that was stopped for this task waits for the task's end, but only until this
+        # time.
         backoff_ends_at=now + grace_seconds + KILL_SECONDS,
     )
     ledger.put_pod(pod.with_task(stopping_task))

@@ -8,13 +8,17 @@ A *run* is one execution of a backup plan. The plan's runner gives each instance
 2. It has *begun*: the task was launched, or the server was stopped. Its time limit runs.
 3. It has ended. Its result is stored, and its turn is removed.
 
-Some stored fields have short names. In a result, `trouble` is the failure code, `words` is the
-message, and `at` is when the turn was given. A run's `rest` is None while the run gives turns, and
-afterwards the result code for the instances that got none.
+In a result, `at` is when the turn was given, and `began` and `ended` are the times of stages 2 and
+3, or 0 until then. A run's `rest` is None while the run gives turns, and afterwards the result code
+for the instances that got none.
 
 With `member` in svc.yml, one instance backs up for all. An instance in which that shell command
-fails leaves the backup to another instance (result LEFT). A try with `anyone` skips the command.
-`after` is the shell command that undoes the preparations for a backup, such as a lock.
+fails leaves the backup to another instance (result LEFT). A try whose result has the flag `anyone`
+skips the command. `after` is the shell command that undoes the preparations for a backup, such as a
+lock.
+
+`blame_try_for_memory_kill` handles a server that runs out of memory because of a try. In all
+functions, `book` gives access to the plan's settings and records, and `name` is the instance.
 """
 
 from dataclasses import replace
@@ -75,7 +79,8 @@ def begin_try(book: RunBook, name: str, run: BackupRun, now: float) -> None:
     try_number = previous.tries + 1
     task = task_of(book.ledger, name, book.task_name)
     if task is not None:
-        # Never reuse the number of the task's last launch, or its end would count for this try.
+        # A launch is marked with its plan, run and try number. Never reuse the mark of the task's
+        # last launch, or the end of that launch would count as the end of this try.
         last_launch = RunId.of(task)
         if last_launch.plan == book.plan and last_launch.number == run.number:
             try_number = max(try_number, last_launch.attempt + 1)
@@ -95,7 +100,7 @@ def begin_try(book: RunBook, name: str, run: BackupRun, now: float) -> None:
 def set_turn(book: RunBook, name: str, result: BackupResult) -> None:
     """Put the try's turn into the ledger. The core launches the task once for it."""
     overrides = book.overrides
-    # The overrides have the operator's parameters of the latest run only.
+    # The operator's parameters are stored in the plan's overrides, but only for the latest run.
     parameters = dict(overrides.parameters) if overrides.run == result.run else {}
     if result.anyone:
         parameters[ANY_MEMBER] = "true"
@@ -119,8 +124,9 @@ def advance_try(
 ) -> None:
     """Record the progress of the instance's running try, and end the try if it is over.
 
-    `last_active_at` is when any try of the plan was last at work. This try may have had to wait for
-    that one, so the time until then does not count against its wait for a start.
+    `last_active_at` is when any try of the plan was last at work. A try that has not begun may be
+    held up by another one, for example because only one server may be down. So its time limit for
+    beginning counts from `last_active_at`.
     """
     result = book.results_of(name).running
     assert result is not None
@@ -158,7 +164,12 @@ def _advance_begun_try(
     is_server_stopped: bool,
     now: float,
 ) -> None:
-    """End the try if its task has ended, has vanished or is unreachable, or if its time is up."""
+    """End the try if its task has ended, has vanished or is unreachable, or if its time is up.
+
+    `task` is None if the task was not launched for this try. That is normal while the server stops.
+    Otherwise the task has vanished, because the instance got a new record.
+    """
+    # Only a reconciliation has reported the end. Wait for the update that has the result.
     if task is not None and lacks_exit_message(task):
         wait_until = min(task.since + EXIT_MESSAGE_SECONDS, result.deadline)
         if now < wait_until:
@@ -188,7 +199,17 @@ def _advance_waiting_try(
     last_active_at: float,
     now: float,
 ) -> None:
-    """End a try that has not begun, if it cannot or should not begin any more."""
+    """End a try that has not begun, if it cannot or should not begin any more.
+
+    Before a server is stopped for its backup, a check on the agent tries the repository and runs
+    `member`. `answer` is the result of that check, if there is one. The first case decides:
+
+    1. `member` has declined in the check: the backup is left to another instance.
+    2. The check has failed: the try fails, and the server keeps running.
+    3. The instance is down or the plan is paused, and the run goes on: the instance waits again.
+    4. The same in a closed run, or another instance has made the backup: the turn ends.
+    5. The try has waited too long for its stop or its launch: it fails.
+    """
     run = book.log.run(result.run)
     assert run is not None
     answer = checks.existing_answer(name, book.backup.name) if book.stops_server else None
@@ -262,6 +283,7 @@ def _on_task_vanished(book: RunBook, name: str, result: BackupResult, now: float
 
 def _was_replaced_on_request(book: RunBook, name: str, since: float) -> bool:
     """Return whether the instance has left a reservation since then, and not after a failure."""
+    # A retired reservation is one that its instance has left, at the time `at`.
     for retired in book.ledger.retired.values():
         cause = retired.reason.code
         # HALF_COPY is the abandoned target of a move. The instance never ran there.
@@ -298,7 +320,13 @@ def _interrupt(book: RunBook, name: str, result: BackupResult, message: str, now
 
 
 def _on_task_ended(book: RunBook, name: str, result: BackupResult, task: Task, now: float) -> None:
-    """End the try with the outcome that its task has reported."""
+    """End the try with the outcome that its task has reported.
+
+    1. The task has failed or was stopped: the try fails, or is only interrupted after a request.
+    2. A test restore has succeeded: VERIFIED.
+    3. The task has made a backup: MADE. Each success has made one, unless `member` was asked.
+    4. The task has succeeded without a backup, because `member` declined: LEFT.
+    """
     end = backup_end(task)
     if end.caveats:  # warnings, which a success may have too
         result = replace(result, caveats=end.caveats, message=end.description)
@@ -355,10 +383,12 @@ def _fail(
 def _finish(book: RunBook, name: str, result: BackupResult) -> None:
     """Store the outcome of a try, with its consequences for later tries, and end the turn."""
     results = replace(book.results_of(name), last=result)
+    # `last` is the last try, and `good` the last success. A test of a backup that an operator has
+    # chosen does not become `good`, because that backup may be an old one.
     is_test_of_chosen_backup = book.is_test_restore and result.backup_id
     if result.code.is_good and not is_test_of_chosen_backup:
         results = replace(results, good=result)
-    # The schedule does not try again with the amount of memory that was too little.
+    # Remember the amount of memory that was too little. The schedule does not try again with it.
     if result.failure_code == FailureCode.OUT_OF_MEMORY:
         results = replace(results, killed_at_mb=book.memory_mb(name))
     elif result.code.is_good:
@@ -373,6 +403,7 @@ def _finish(book: RunBook, name: str, result: BackupResult) -> None:
 def _with_rest_after_stop(results: InstanceResults, result: BackupResult) -> InstanceResults:
     """Return the results with the time until which the schedule does not stop the server again."""
     has_failed = result.failure_code and not result.code.is_good
+    # `in_vain` counts the stops in a row that gave no backup.
     failed_stops = results.in_vain + 1 if has_failed else 0
     rest_seconds = limits.rest_after_stop(result.ended - result.began, failed_stops)
     may_get_another_turn = result.code in (ResultCode.RETRYING, ResultCode.LEFT)
@@ -395,8 +426,10 @@ def blame_try_for_memory_kill(book: RunBook, name: str) -> None:
     results = book.results_of(name)
     pod = book.ledger.pods.get(name)
     result = results.running or results.last
+    # A try that has not begun, or for which the server is stopped, cannot have killed the server.
     if pod is None or result is None or not result.began or book.stops_server:
         return
+    # A try that has ended without a failure is not blamed.
     if result.ended and not result.failure_code:
         return
     message = _out_of_memory_message(book)

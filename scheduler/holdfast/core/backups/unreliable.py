@@ -43,6 +43,8 @@ def _late_or_lost_backups(
 ) -> Iterator[BackupFinding]:
     plan = record.plan
     _, backup = service.backups[plan]
+    # Pairs of owner and time. The time is 0 if no backup of the owner exists. Lateness then counts
+    # from `record.since`, when the scheduler first had to make these backups.
     last_backups = list(_last_backup_times(service, record))
     # Evaluating the schedule for each owner is costly. If the oldest backup is not late, none is.
     oldest = min((made_at or record.since for _, made_at in last_backups), default=now)
@@ -53,6 +55,7 @@ def _late_or_lost_backups(
             (owner, made_at) for owner, made_at in last_backups if not made_at and record.made
         ]
     for owner, made_at in last_backups:
+        # `record.made` has each instance that ever made a backup, even if that is gone since.
         once_had_backup = bool(record.made) if backup.member else owner in record.made
         if not made_at and once_had_backup:
             command = f"holdfast backup now {backup.name}"
@@ -103,6 +106,7 @@ def _late_tests(service: ServiceSpec, record: BackupRecord, now: float) -> Itera
     _, backup = service.backups[record.plan]
     plan = trial_plan(backup.name)
     first_scheduled_at = next_time(backup.schedule, record.since) if backup.schedule else None
+    # `verify_every` is the interval of the scheduled test restores, in seconds.
     if not backup.verify_every:
         return
     allowed_seconds = max(2 * backup.verify_every, GRACE_SECONDS)

@@ -7,9 +7,10 @@ this module for each move in each step.
 
 The main rule is that a target is destroyed only if it surely has nothing but a half copy. If
 ZooKeeper was restored from a backup, a move that seems unfinished may have switched long ago, and
-its target has the newest data. A scheduler that loads an unfinished move therefore *doubts* it
-(`Observed.doubted_moves`), until a status of one of certain tasks, the *witnesses*, shows that the
-records are current.
+its target has the newest data. A scheduler that loads an unfinished move therefore *doubts* it. The
+move's *witnesses* are the tasks that would have ended before a switch: those of the instance and of
+the session. If Mesos reports that a witness still runs, or has only just ended, there was no
+switch, and the doubt ends. `observed.doubted_moves` has their ids, by instance name.
 """
 
 from collections.abc import Callable
@@ -81,7 +82,15 @@ class MoveCleanup:
         self._complete_or_forget(moves[name], now)
 
     def _remove_leftovers(self, move: Move, now: float) -> None:
-        """Remove a session that is over once its tasks have ended. Then give up its target."""
+        """Remove a session that is over once its tasks have ended. Then give up its target.
+
+        A move that has failed, was cancelled or needs another agent no longer `wants_target`.
+
+        1. Mark such a target as `disposable` if it surely has only a half copy. Only the volumes of
+           a disposable target are destroyed.
+        2. Kill the tasks of a session that is over, and remove the session when they have ended.
+        3. Give up the target, once no session uses it.
+        """
         ledger = self._ledger
         has_unwanted_target = move.target is not None and not move.wants_target
         is_kept_so_far = has_unwanted_target and not move.disposable
@@ -128,6 +137,7 @@ class MoveCleanup:
     def _give_up_target_unless_doubted(self, move: Move, now: float) -> None:
         """Give up the target. If it may have the instance's newest data, warn once instead."""
         name = move.pod
+        # While a doubted target may have newer data, the instance must not start on its source.
         why_blocked = why_move_blocks_start(self._ledger, name)
         if not why_blocked:
             log_line = switching.give_up_target(self._ledger, move, self._new_id, now)
@@ -149,8 +159,10 @@ class MoveCleanup:
         has_sent = self._has_sent_data(move)
         if has_sent or move.target is None:
             ledger.observed.doubted_moves.pop(move.pod, None)
+        # None means that the move is not doubted. With an empty set, no task can end the doubt.
         witness_ids = ledger.observed.doubted_moves.get(move.pod)
         witnesses = None if witness_ids is None else tuple(sorted(witness_ids))
+        # `move.sent` records that a receiver has accepted data for this target.
         is_first_data = has_sent and not move.sent
         if witnesses != move.witnesses or is_first_data:
             ledger.put_move(replace(move, witnesses=witnesses, sent=has_sent or move.sent))
@@ -162,6 +174,7 @@ class MoveCleanup:
         report = self._reports.latest.get(move.session.sender.id)
         if report is None:
             return False
+        # `done` counts the copied bytes. READY means that only the last pass is left.
         return report.progress.done > 0 or report.progress.stage == transfer.READY
 
     def _complete_or_forget(self, move: Move, now: float) -> None:
@@ -171,13 +184,13 @@ class MoveCleanup:
         reservation = pod.reservation if pod is not None else None
         is_on_source = reservation is not None and reservation.resource_id == move.source
         if move.phase is MovePhase.SWITCHED:
+            # Cancel the move if the instance has left the target again: it is gone, has no agent,
+            # has returned to its source, or is being replaced or restored (NEW_DATA_ACTIVITIES).
             if (
                 pod is None
                 or reservation is None
                 or is_on_source
-                or activities(
-                    ledger, move.pod, NEW_DATA_ACTIVITIES
-                )  # it is being replaced or restored
+                or activities(ledger, move.pod, NEW_DATA_ACTIVITIES)
             ):
                 self._failures.cancel(move, describe_relocation(pod), now)
             elif _has_started(ledger, pod):
@@ -191,9 +204,11 @@ class MoveCleanup:
 
     def _complete(self, move: Move, pod: Pod, now: float) -> None:
         """Record the downtime. Mark the move as DONE once the instance has been ready for long."""
+        # `paused` is the downtime in seconds. It is set once, when the instance serves again.
         if move.paused is None and move.stopped_at is not None:
             move = replace(move, paused=now - move.stopped_at)
             self._ledger.put_move(move)
+        # The instance counts as recently restarted until it has been ready for `min-ready-secs`.
         if not is_recently_restarted(pod):
             self._ledger.put_move(move.with_phase(MovePhase.DONE, now))
 

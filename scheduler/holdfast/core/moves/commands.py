@@ -9,6 +9,10 @@ The command handler calls the public functions. They only check the command and 
 in `ledger`; `MoveRunner` does the work later. Each returns the reply for the operator, or raises
 Conflict, Invalid or NotFound. `pod` is the record of an instance, and `command.target` is the name
 of the instance or host that the command addresses.
+
+In a command and in a move, `to` is the host that the operator has named, or "" if the scheduler
+chooses. `storage` is the destination of a conversion, or "" for any other move. `limit` is the
+bandwidth limit, and `max_pause` the longest time for which the instance may be down.
 """
 
 from collections.abc import Callable
@@ -58,6 +62,12 @@ def move_pod(
     """Begin a move. For a moving instance, change the bandwidth limit and the longest pause.
 
     The reply comes with the outcome UNCHANGED if the instance is at its destination already.
+
+    1. If the instance is moving already, only change the settings of that move.
+    2. Refuse an instance that has no agent, or that svc.yml no longer has.
+    3. Do nothing if the instance has the wanted storage and host already.
+    4. Refuse a move that cannot work, or is not allowed.
+    5. Store the new move.
     """
     _refuse_bad_numbers(command)
     name = command.target
@@ -72,6 +82,7 @@ def move_pod(
         raise Conflict(f"{name} has no reservation yet; there is nothing to move")
     if ledger.position_if_wanted(name) is None:
         raise Conflict(f"{name} is being decommissioned; nothing was changed")
+    # `force` is the option `--recopy`. Here it asks for a copy with a new encryption key.
     if command.storage and not conversion.is_needed(ledger, pod, command.storage, command.force):
         if not command.to:
             storage = conversion.describe_storage(command.storage)
@@ -115,6 +126,7 @@ def _why_move_is_needless(ledger: Ledger, pod: Pod, command: cmd.MovePod) -> str
     name = command.target
     if command.to != pod.reservation.hostname or command.storage:
         return None
+    # Replicated volumes are on no disk of the host, so such a move would change nothing.
     if pod.data_outlives_agent:
         return f"{name} is already there, on {command.to}. Nothing was changed"
     if not command.force and _volumes_match_definition(ledger, pod):
@@ -137,6 +149,7 @@ def _refuse_impossible_move(ledger: Ledger, pod: Pod, command: cmd.MovePod) -> N
     )
     if why:
         raise Conflict(f"{name} cannot move: {why}. Nothing was changed")
+    # The cluster's policy (its guardrails) may forbid this pod type on every agent.
     if breach := breach_on_every_agent(ledger.guardrails, ledger.service.pod(pod.type)):
         raise Conflict(f"{name} cannot move: {breach}. Nothing was changed")
     maintenance = maintenance_refusal(ledger, command.to) if command.to else None
@@ -153,6 +166,7 @@ def _refuse_impossible_move(ledger: Ledger, pod: Pod, command: cmd.MovePod) -> N
 
 def _forget_encryption_failures(ledger: Ledger, pod_type: str) -> None:
     """Forget which agents could not encrypt volumes. The keys are (agent id, pod type)."""
+    # New instances and moves avoid these agents for a while.
     failures = ledger.observed.cannot_encrypt
     ledger.observed.cannot_encrypt = {
         key: failure for key, failure in failures.items() if key[1] != pod_type
@@ -194,6 +208,7 @@ def empty_host(
     remarks = ""
     for name in names:
         last_move = ledger.moves.get(name)
+        # A running move becomes part of the evacuation, unless it goes to this very host.
         if (
             last_move is not None
             and last_move.phase in PHASES_BEFORE_SWITCH
@@ -344,6 +359,8 @@ def _begin_move(
         limit=command.limit or 0,
         max_pause=command.max_pause or DEFAULT_MAX_PAUSE,
         evacuates=pod.reservation.hostname in ledger.evacuations and not named_host,
+        # The leftovers of the last move. `disposable` and `sent` say what is known about the
+        # contents of its target, and so decide whether that target may be destroyed.
         target=last_move.target if last_move else None,
         disposable=last_move.disposable if last_move else False,
         sent=last_move.sent if last_move else False,

@@ -4,12 +4,17 @@ A *local* volume is a persistent volume on one agent. A *replicated* volume is a
 storage class, which any agent can attach. A change of the kind in svc.yml does not touch existing
 data. The operator converts each instance with a move, whose `Move.storage` names the new kind.
 
-A conversion copies, verifies and switches like any other move. The sending or the receiving task
-mounts the replicated volumes of its side, under an epoch (a mount counter) of its own. This module
-has the additional checks, and creates the images to copy into. The move commands, the move runner
-and the offer handling call it for every move; most functions do nothing for an ordinary move.
+A conversion copies, verifies and switches like any other move. A sender task reads the old volumes,
+and a receiver task writes the new ones. Each mounts the replicated volumes of its side. At the
+*switch*, the instance gets the new volumes. `Move.images` has the ids of the new replicated
+volumes. This module has the additional checks, and creates the images to copy into. The move
+commands, the move runner and the offer handling call it for every move; most functions do nothing
+for an ordinary move.
 
 `ledger` holds the service's records in memory, and `pod` is the record of the moving instance.
+
+The records may have been restored from an old copy of ZooKeeper, and not know that a conversion has
+finished. Ceph then shows a volume with a later use than the records know: a *found* volume.
 """
 
 import math
@@ -59,6 +64,7 @@ def is_needed(ledger: Ledger, pod: Pod, storage: str, new_key: bool = False) -> 
     non_local_volumes = [volume for volume in volumes_of(ledger, pod) if volume.outlives_agent]
     encryption_differs = encryption.volumes_with_other_encryption(spec, non_local_volumes)
     needs_new_key = new_key and any(volume.encryption for volume in non_local_volumes)
+    # svc.yml must name the destination. So the instance is there if its volumes match svc.yml.
     kind_differs = needs_conversion(spec, pod, ledger.replicas)
     is_in_storage = not kind_differs and storage in storages_of(spec)
     if is_in_storage and not encryption_differs and not needs_new_key:
@@ -145,9 +151,11 @@ def why_obsolete(ledger: Ledger, move: Move, pod: Pod) -> str | None:
 
 def _target_has_other_volumes(ledger: Ledger, move: Move, spec: PodSpec) -> bool:
     """Return whether the volumes made for the move differ from `spec` in paths or storages."""
+    # A conversion to local volumes has them in its `target`, the reservation on the new agent.
     if move.wants_target and move.target is not None and move.target.volumes:
         target_paths = {volume.path for volume in move.target.volumes}
         return target_paths != {volume.path for volume in spec.volumes}
+    # A conversion to replicated volumes has them in `images`, once they are requested.
     if not move.images:
         return False
     defined = {(volume.path, volume.storage) for volume in spec.replicated_volumes}
@@ -160,8 +168,10 @@ def why_images_lost(ledger: Ledger, move: Move) -> str | None:
     """Return why the move can no longer copy into one of its images, or None if it can."""
     for image_id in move.images:
         image = ledger.replicas.volumes.get(image_id)
+        # An operator has destroyed or forgotten the volume, or another installation has taken it.
         if image is None or image.destroy or image.foreign:
             return f"volume {image_id}, into which it was copied, was given up"
+        # The instance may have run on the volume, so another copy would overwrite newer data.
         if not is_only_a_copy(image):
             return f"volume {image_id} was used later than the records knew, and is kept"
         if why := why_image_missing(ledger.replicas, image):
@@ -173,6 +183,7 @@ def why_not_attachable(ledger: Ledger, move: Move, pod: Pod) -> str | None:
     """Return why a conversion cannot attach the replicated volumes of either side at present."""
     if not move.storage:
         return None
+    # The pod type of svc.yml, but with the kind of volumes that the instance has now.
     present_spec = with_present_volume_kind(ledger.service.pod(pod.type), pod, ledger.replicas)
     if why := why_newest_data_may_be_elsewhere(ledger, pod.name, present_spec):
         return why
@@ -209,12 +220,14 @@ def _record_new_images(
 ) -> tuple[str, ...]:
     """Store a record for each replicated volume of `spec`, and return the ids.
 
-    Another part of the core then creates the images. Until the switch, each record is marked as a
-    half copy that the instance does not use.
+    Another part of the core then creates the images. Until the switch, each record has `left`,
+    which says that the instance does not use the volume. The reason is HALF_COPY: an unfinished
+    copy.
     """
     image_ids = []
     for wanted in spec.replicated_volumes:
         data_mb = _needed_mb(ledger, pod, wanted.path, for_inodes=wanted.encryption is not None)
+        # The file system needs a fixed amount, and a share of the image, for itself.
         with_overhead_mb = (data_mb + OVERHEAD_MB) / (1 - OVERHEAD)
         size_mb = max(wanted_size(ledger, pod.name, wanted), math.ceil(with_overhead_mb))
         image = store_new_volume(ledger, pod.name, replace(wanted, size_mb=size_mb), new_id(), now)
@@ -230,6 +243,7 @@ def is_wait_blocked(ledger: Ledger, move: Move) -> bool:
     """
     replicas = ledger.replicas
     stored_move = ledger.moves[move.pod]  # `move` may lack the images that were just requested
+    # Look for an image that does not exist yet, has not failed, and whose storage works.
     for image in target_images(ledger, stored_move):
         if image.created or image.id in replicas.failures:
             continue

@@ -40,12 +40,20 @@ class MoveFailureHandler:
         """Collects the log lines of the step."""
 
     def on_failure(self, move: Move, failure: MoveFailure, now: float) -> None:
-        """Schedule another session, look for another target, or end the move as FAILED."""
+        """Schedule another session, look for another target, or end the move as FAILED.
+
+        1. If the move has stopped the instance, it ends, so that the instance can start again.
+        2. If the target is to blame for good, try another agent, unless the operator has named the
+           host (`move.to`) or too many were tried (`move.avoid` has the earlier ones).
+        3. If a retry cannot help, or too many have failed, the move ends.
+        4. Otherwise try again with the same target.
+        """
         if failure.code == CANNOT_ENCRYPT and move.target is not None:
             # For a while, no instance of this type is placed on that agent.
             avoid_agent_for_encryption(
                 self._ledger, move.target.agent_id, type_of(move.pod), failure.text, now
             )
+        # `offline` means that the instance was down anyway, so the move has not stopped it.
         has_stopped_instance = move.phase is MovePhase.STOPPED and not move.offline
         targets_tried = len(move.avoid) + 1
         may_change_target = failure.blames_target and not move.to and targets_tried < MAX_TARGETS
@@ -74,11 +82,14 @@ class MoveFailureHandler:
         """Abandon the target, and let the move wait for a new target."""
         self._outbox.log(f"the move of {move.pod} needs another target: {why}")
         waiting = move.with_phase(MovePhase.WAITING, now).with_session_over()
+        # `images` are the new Ceph volumes that the move was copying into. They are given up too.
         self._ledger.put_move(replace(waiting, target_host="", failures=0, message=why, images=()))
 
     def fail(self, move: Move, why: str, now: float) -> None:
         """End the move as FAILED. The instance stays on its source."""
         self._end(move, MovePhase.FAILED, why, now)
+        # An instance with replicated (Ceph) volumes only reattaches them, and has no data on a
+        # host.
         with_data = (
             "" if move.only_reattaches(self._ledger.pods[move.pod]) else " with all its data"
         )

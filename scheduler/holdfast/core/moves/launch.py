@@ -7,6 +7,9 @@ The receiver has an executor of its own. So has the sender if the instance is do
 the CPUs and the memory of the reservation, which nothing else uses meanwhile. The sender of a
 running instance joins the instance's executor instead, and gets nothing from the reservation.
 Whatever a transfer task lacks, it *borrows* from the agent's free resources without reserving them.
+
+A *session* is one try to copy, with one receiver and one sender. A *conversion* is a move that
+copies from or into replicated volumes (images in Ceph), which the executor must then mount.
 """
 
 from collections.abc import Callable, Iterable
@@ -107,10 +110,12 @@ class TransferLaunches:
         """
         assert move.session is not None
         reserved = placement.resources
+        # `as_mounted` gives an encrypted MOUNT disk the path at which the executor expects it.
         volumes = as_mounted(reserved.volumes, placement.reservation, None)
         executor, task_resources = self._new_executor(
             pod, [reserved.cpus, reserved.mem], volumes, move.failures
         )
+        # The replicated volumes that a conversion copies into. Other moves have none.
         images = conversion.target_images(self._ledger, move)
         self._mount_replicated(executor, images, placement.reservation, RECEIVES)
         info = self._task_info(move, pod, move.session.receiver, executor, task_resources, extras)
@@ -123,6 +128,7 @@ class TransferLaunches:
         does not add to its downtime. Without an image to pull, the TaskInfo stays as it is.
         """
         spec = self._ledger.spec_of(pod)
+        # Take the first task that has an image to pull.
         for task in spec.tasks:
             pull = pull_of(spec, task, image_store)
             if pull:
@@ -136,6 +142,8 @@ class TransferLaunches:
         secret_space = self._settings.secret_space  # set if Mesos resolves the secrets
         if secret_space is not None:
             executor = secrets.with_references(executor, spec, secret_space)
+        # Add the pull to the executor's instructions. Unless Mesos resolves the login, the executor
+        # gets it with these instructions.
         launch = TaskLaunch.decode(receiver["data"])._replace(
             container=task_container(self._ledger.service.name, spec, pod.index, spec.tasks[0]),
             pull=pull._replace(own_network=False),
@@ -155,6 +163,7 @@ class TransferLaunches:
         assert sender is not None
         if pod.has_live_tasks:
             return self._task_info(move, pod, sender, unpack_executor(pod.executor), [], extras)
+        # The instance is down, so its reservation is in the offer. The sender uses that.
         offered = [
             resource
             for resource_id in sorted(source.resource_ids)
@@ -177,8 +186,9 @@ class TransferLaunches:
     ) -> None:
         """Add the mounts of replicated (Ceph) volumes to a new ExecutorInfo, in place.
 
-        The agent records in Ceph which launch has claimed each volume. `claim_prefix` marks the
-        claim of a receiver, which shows that only a move has written to the volume.
+        When the agent mounts a volume, it writes the id of the launch into Ceph: the volume's
+        *claim*. A receiver's id gets a `claim_prefix`. So even without records it is known that the
+        volume has only an unfinished copy.
         """
         if not volumes:
             return
@@ -244,7 +254,10 @@ class TransferLaunches:
         is_sender = task is move.session.sender
         resources = [*reserved_resources, *extras.resources]
         memory_mb = sum(part["scalar"]["value"] for part in resources if part["name"] == "mem")
-        # With `fresh`, the receiver refuses a volume whose files are not an unfinished copy.
+        # With `fresh`, the receiver refuses a volume that has files other than an unfinished copy.
+        # That check is skipped only if an earlier receiver has accepted this target (`sent`), and
+        # the move is not *doubted*. It is doubted while its record may come from an old backup of
+        # ZooKeeper, so that the instance may have run on the target since.
         has_only_half_copy = move.sent and move.pod not in ledger.observed.doubted_moves
         transfer = Transfer(
             session=move.session.id,
@@ -256,6 +269,7 @@ class TransferLaunches:
             fresh=not is_sender and not has_only_half_copy,
             memory_mb=int(memory_mb),
         )
+        # References to the keys of the encrypted volumes on this task's side.
         if is_sender:
             keys = volume_keys(pod.reservation, ledger.spec_of(pod), ledger.replicas, executor)
         else:
@@ -267,6 +281,7 @@ class TransferLaunches:
             reports=True,
             transfer=transfer,
             encryption=keys,
+            # For the stamps, the sender counts as a server, and the receiver as a task that ends.
             stamps=extras.stamps and extras.stamps._replace(kind=SERVER if is_sender else JOB),
         )
         return {
@@ -300,6 +315,8 @@ def borrow_resources(
             "cpus": reservation.cpus - executor_share.cpus,
             "mem": reservation.memory_mb - executor_share.memory_mb,
         }
+    # Try the resources of the role for which the agent has statically reserved, then unreserved
+    # ones.
     refusal = None
     for role in dict.fromkeys((reservation.pre_reserved_role, ANY_ROLE)):  # each role once
         free = pool.copy_of_free(role)  # a copy
@@ -334,6 +351,7 @@ def _borrow_from_role(
         name: min(total - from_reservation[name], free.amounts[name] / 2)
         for name, total in USEFUL_AMOUNTS.items()
     }
+    # Round down, but take at least the memory that is missing for MIN_MEMORY_MB.
     rounded = {"cpus": int(useful["cpus"] * 100) / 100, "mem": max(missing_mb, int(useful["mem"]))}
     amounts = {name: amount for name, amount in rounded.items() if amount > 0}
     free.take(amounts, [port] if needs_port else ())

@@ -34,6 +34,7 @@ def describe_unreachable_source(pod: Pod) -> str:
     """Return the message that the instance cannot move because its agent is unreachable."""
     assert pod.reservation is not None
     host = pod.reservation.hostname
+    # Replicated volumes are in Ceph, so the instance can start elsewhere without its agent.
     if pod.data_outlives_agent:
         return f"agent {host} is unreachable, and `holdfast pod failover {pod.name}` is for that"
     return f"agent {host}, which has its data, is unreachable"
@@ -43,8 +44,10 @@ def why_source_unreadable(pod: Pod) -> str | None:
     """Return why the instance's data cannot be read on its present agent."""
     source = pod.reservation
     assert source is not None
+    # An `uncertain` task is on an agent that the master cannot reach.
     if any(task.uncertain or task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks):
         return describe_unreachable_source(pod)
+    # An executor has found other or older data in the directories of these volumes.
     if wrong_volumes := pod.wrong_volumes:
         return f"its volume {wrong_volumes[0].path} has the wrong data: see `holdfast conditions`"
     for volume in source.volumes:
@@ -60,9 +63,12 @@ def why_not_copyable(records: ActivityRecords, pod: Pod) -> str | None:
     # Another operation on the instance, such as a restore, may rule out a move.
     if other_operation := why_blocked(records, Activity.MOVE, pod.name, REFUSE):
         return other_operation
+    # A hook is a command of svc.yml that must run before the first start on new volumes. A
+    # reservation is `confirmed` once it is known to exist on the agent.
     has_pending_hook = pod.pending_hook is not None
     if not pod.tasks or not source.confirmed or has_pending_hook:
         return f"it has not started on {source.hostname} yet"
+    # A volume that was added later is in the record before Mesos has shown that it exists.
     if source.surely_existing.volumes != {volume.id for volume in source.volumes}:
         return "one of its volumes is being created"
     # The task that sends the data would join the running executor, which may be too old for that.
@@ -84,6 +90,8 @@ def why_key_unavailable(ledger: Ledger, pod: Pod, move: Move | None = None) -> s
     target_volumes = target.volumes if target else ()
     defined_spec = ledger.service.pod(pod.type)
     launched_spec = ledger.spec_of(pod) if pod.tasks and pod.local_volumes else None
+    # Each of these returns the rest of a sentence that begins with "it waits". The last one applies
+    # after a loss of the records, until an executor confirms the value of a key's secret.
     for_key = (
         why_key_missing(keys, volumes_of(ledger, pod), launched_spec)
         or why_key_missing(keys, target_volumes)

@@ -16,7 +16,9 @@ use:
 | a session | launch the sender |
 
 `pod` is the record of the moving instance. A *pool* has the offered resources of one agent and
-role.
+role. `move.wants_target` says that the move has a target and still intends to use it. A
+*conversion* is a move from or into replicated volumes that does copy the data, as from a local
+volume into Ceph.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -135,8 +137,9 @@ class MoveOffers:
     def offer_needs(self, now: float) -> Iterator[str]:
         """Yield a label for each need of offers. A new label makes the core send REVIVE.
 
-        A move with a target always has a need, so that offers are not suppressed. The restart of
-        the stopped instance then does not have to wait for them.
+        A move with a target always has a need, so that offers are not suppressed. Thus an offer is
+        at hand when the stopped instance must start again. While a move searches for a target, its
+        label changes every SEARCH_SECONDS, so that declined agents are offered again.
         """
         for name, move in self._ledger.moves.items():
             if move.wants_target:
@@ -171,11 +174,14 @@ class MoveOffers:
         for name, request in list(self._requests.items()):
             move = ledger.moves[name]
             pod = ledger.pods.get(name)
+            # The instance has left the move's source. `MoveRunner` cancels such a move.
             if pod is None or pod.reservation is None or pod.reservation.resource_id != move.source:
                 continue
             if refusals := self._refusals_for_any_offer(move, pod):
                 request.refusals |= refusals
                 continue
+            # The four cases of the table above. RESERVED is the phase of a target that needs no
+            # copy.
             if move.phase is MovePhase.RESERVED:
                 self._confirm_target(move, agents)
                 continue
@@ -194,7 +200,8 @@ class MoveOffers:
     def _refusals_for_any_offer(self, move: Move, pod: Pod) -> dict[str, str]:
         """Return by hostname why the move can use no offer at present. It is empty if it can."""
         ledger = self._ledger
-        # After a restore of the records, a task that they lack may be running on the target.
+        # If ZooKeeper was restored from an old copy, the instance may already run on the target,
+        # with a task that the records lack.
         if task_id := ledger.observed.unrecorded.running_task_of(move.pod, ledger.task_prefix):
             return {move.target_host or move.source_host: f"{task_id} runs, but no record knows it"}
         why = (
@@ -239,10 +246,9 @@ class MoveOffers:
             if pool.hostname in move.avoid:
                 return Refusal("move", "it was tried, and was of no use")
             free_before = pool.copy_of_free(spec.pre_reserved_role)
+            # The agent must not be in maintenance, and must have the features that the pod needs.
             refusal = (
-                maintenance_refusal(
-                    ledger, pool.hostname, pool.unavailability, now
-                )  # for maintenance
+                maintenance_refusal(ledger, pool.hostname, pool.unavailability, now)
                 or self._inspections.check_agent(spec, pool, now, pod)
                 or encryption_refusal(ledger, spec, pool, now)
             )
@@ -253,6 +259,7 @@ class MoveOffers:
             )
             if isinstance(placed, Refusal) or move.only_reattaches(pod):
                 return placed
+            # The receiver also needs a port, and perhaps memory, from the agent's free resources.
             extras = self._launches.borrow(pool, placed.reservation, needs_port=True)
             if isinstance(extras, Refusal):
                 pool.set_free(free_before)  # undo the placement
@@ -267,12 +274,15 @@ class MoveOffers:
 
         excluded_ids = {pool.agent_id for pool in agents.pools_by_key.values() if is_excluded(pool)}
         role = role_for(ledger.service, spec.pre_reserved_role)
+        # Both call `try_agent` for one agent after the other. For replicated volumes, the agents
+        # near the data in Ceph come first.
         if spec.data_outlives_agent:
             result = self._near_replicas.place(
                 spec, role, peers, try_agent, excluded_ids, agents=agents, now=now
             )
         else:
             result = agents.place(spec, role, peers, try_agent, excluded_ids)
+        # No agent fits. The result then has the reasons by hostname, if there are any.
         if not isinstance(result, Placement):
             request.refusals.update(result or {})
             return None
@@ -280,6 +290,7 @@ class MoveOffers:
         if move.only_reattaches(pod):
             self._outbox.log(f"reserving room for {pod.name} on {host}")
             reserved = replace(move.with_phase(MovePhase.RESERVED, now), target_host=host)
+            # `disposable` says that the target has no data, and may be released if the move ends.
             ledger.put_move(replace(reserved, target=result.reservation, disposable=True))
             return result.pool_key, operations.accepting(reserve=result.reserve)
         self._outbox.log(f"copying {pod.name} from {source.hostname} to {host}")
@@ -318,7 +329,8 @@ class MoveOffers:
         )
         if pool is None:
             return None
-        # After a restore of the records, a task that they lack may have used the target until now.
+        # If ZooKeeper was restored from an old copy, a task that the records lack may just have
+        # ended on the target. The target then has newer data, which a receiver would overwrite.
         just_used_agent_id = ledger.observed.unrecorded.agent_of_ended_task(
             pod.name, ledger.task_prefix, now
         )
@@ -346,8 +358,11 @@ class MoveOffers:
         receiver_id = self._launches.new_task_id(pod, RECEIVER)
         receiver = TransferTask(receiver_id, target.agent_id, TaskState.STAGING, now)
         session = TransferSession(self._new_id(), extras.port, receiver)
+        # Request a key for each encrypted volume that is new on the target.
         ledger.key_effects += keys_to_make(ledger.service.name, move.target, target)
-        # A sender that does not know stamps copies the source's stamp to the target, as data.
+        # A *stamp* is an id and a launch number in a volume, by which an executor notices a wrong
+        # or older directory. The target gets its own stamp only if the sender knows stamps. An
+        # older sender would copy the source's stamp over it, like any other file.
         if _sender_checks_stamps(pod):
             target, stamps = assign_launch_number(ledger, target, now)
             extras = replace(extras, stamps=stamps)
@@ -388,8 +403,10 @@ class MoveOffers:
             ledger.put_pod(pod)
         sender_id = self._launches.new_task_id(pod, SENDER)
         sender = TransferTask(sender_id, pool.agent_id, TaskState.STAGING, now)
+        # The copy is valid only as long as no later executor of the instance has written data.
         session = replace(move.session, sender=sender, executor=pod.executor_id)
         move = replace(move, session=session)
+        # The instance is down already (`offline`), so the move skips to the phase of the last pass.
         if not is_beside_tasks:
             move = replace(move.with_phase(MovePhase.STOPPED, now), offline=True, stopped_at=None)
             self._outbox.log(f"{pod.name} does not run, and stays down while it is copied")
@@ -406,6 +423,7 @@ class MoveOffers:
             pool = agents.pools_by_key.get(PoolKey(source.agent_id, role))
         else:
             pool = agents.pool_that_offers(source)
+        # `resized` has the instances whose volumes are being resized with these same offers.
         if pool is None or pod.name in agents.resized:
             return None
         if why_not_copyable(ledger, pod) or why_source_disk_full(ledger.observed.volume_use, pod):

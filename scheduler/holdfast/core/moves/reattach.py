@@ -94,6 +94,7 @@ class Reattach:
         assert move.target is not None
         fresh_since = now - FRESH_OFFER_SECONDS
         has_fresh_offer = self._unreachable.has_offered(move.target.agent_id, fresh_since)
+        # The target is `confirmed` once an offer has shown the reservation.
         if not (move.target.confirmed and has_fresh_offer):
             waited_seconds, _ = self._offers.request_offer(move, now)
             if waited_seconds < OFFER_SECONDS:
@@ -104,8 +105,10 @@ class Reattach:
             self._ledger.replicas, pod
         )
         if why:
+            # `blocked` shows operators that this wait may not end by itself.
             return MoveWait(why, blocked=True)
         if not pod.has_live_tasks:
+            # `offline` records that the move did not have to stop the instance.
             self._switch(replace(move, offline=True), now)
             return None
         if why := why_stop_must_wait(self._ledger, pod):
@@ -113,6 +116,7 @@ class Reattach:
         return stop_for_move(move, self._ledger, self._gate, self._stopper, now)
 
     def _switch(self, move: Move, now: float) -> None:
+        # The target belongs to the instance from here on, so no cleanup may release it.
         switching.switch(self._ledger, replace(move, disposable=False), self._new_id, now)
         self._outbox.log(
             f"{move.pod} has moved to {move.target_host}, and attaches its volumes there"

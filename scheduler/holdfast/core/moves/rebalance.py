@@ -5,9 +5,14 @@ example after a change of svc.yml. `holdfast rebalance` shows this proposal, and
 moves. This module changes no records: it reads `view`, an immutable snapshot of the service.
 
 A *layout* says on which agent each instance of a pod type is. A rule's *distance* measures how far
-a layout is from satisfying the rule, and is 0 if the rule holds. The search tries moves that lower
-the sum of the distances. It checks each move with the core's own placement code, on the resources
-that the earlier moves leave free, so that the core will accept the move.
+a layout is from satisfying the rule, and is 0 if the rule holds. For example, two instances on one
+host violate `hostname UNIQUE`, and moving one of them lowers that rule's distance. The search tries
+moves that lower the sum of the distances: first greedily, and then breadth-first for a better
+result. It checks each move with the core's own placement code, on the resources that the earlier
+moves leave free, so that the core will accept the move.
+
+A *pool* has the free resources of one agent. The *guardrails* are the rules of the cluster's policy
+for this service, such as the allowed regions.
 """
 
 import re
@@ -100,19 +105,20 @@ def propose_moves(
     pools = [AgentPool([agent]) for agent in agents if agent.hostname not in closed_hosts]
     _count_retired_as_free(view, pools, reserved)
     moves: list[ProposedMove] = []
-    unmended: list[ViolatedRule] = []
+    violated_rules: list[ViolatedRule] = []
     free_by_agent: FreeByAgent = {}
     for spec in only or view.service.pods:
         search = _LayoutSearch(view, spec, pools, free_by_agent)
         best = search.best_layout()
         moves += best.moves
-        unmended += search.violated_rules(best)
+        violated_rules += search.violated_rules(best)
         free_by_agent = best.free_by_agent
-    return RebalanceProposal(tuple(moves), tuple(unmended))
+    return RebalanceProposal(tuple(moves), tuple(violated_rules))
 
 
 def _hosts_in_maintenance(view: View) -> set[str]:
     """Return the hosts that an operator has closed, or for which Mesos announces maintenance."""
+    # A cordon closes a host for new instances. An evacuation also moves its instances away.
     hosts = {*view.maintenance.cordons, *view.evacuations}
     for answer in view.maintenance.inverse_offer_answers.values():
         if not answer.window.is_over(view.taken_at):
@@ -194,6 +200,7 @@ class _LayoutSearch:
             p.hostname: distance_to_copies(view.replicas, spec, p) for p in self._pools
         }
         """How far each agent is from the storage of replicated volumes, by hostname."""
+        # The agents that the rules would allow for a first instance, when no peer is in the way.
         usable = [
             pool for pool in self._pools if not first_refusal(spec.placement, pool, PeerLocations())
         ]
@@ -267,6 +274,7 @@ class _LayoutSearch:
         self._tries = 0
         level = [self._present]  # all of these layouts have equally many moves
         while level:
+            # The next level can at best reach the distance 0, with one more move.
             best_possible_score = (0, len(level[0].moves) + 1)
             if best.score <= best_possible_score:
                 break
@@ -309,6 +317,7 @@ class _LayoutSearch:
         rule for zones. That keeps the search small. Of the instances in `names` on equivalent
         agents, only the cheapest is tried. Cheap instances and preferred agents come first.
         """
+        # For each rule: how many instances each of its hosts, zones or other values has.
         counts = [fit.count_instances(layout.locations.values()) for fit in self._fits]
 
         def group_of(agent: AgentLocation) -> tuple[object, ...]:
@@ -325,8 +334,9 @@ class _LayoutSearch:
         targets_by_group: dict[tuple[object, ...], list[AgentPool]] = {}
         for pool in sorted(self._pools, key=lambda pool: preference[pool.hostname]):
             targets_by_group.setdefault(group_of(pool), []).append(pool)
+        # The cheapest instance comes last, and so replaces the other instances of its group.
         cheapest_by_group = {}
-        for name in sorted(names, key=self._move_cost, reverse=True):  # the last one stays
+        for name in sorted(names, key=self._move_cost, reverse=True):
             cheapest_by_group[group_of(layout.locations[name])] = name
         for name in sorted(cheapest_by_group.values(), key=self._move_cost):
             source_host = layout.locations[name].hostname
@@ -357,6 +367,7 @@ class _LayoutSearch:
         free_key = pool.agent_id, self._spec.pre_reserved_role
         # All layouts share the pool, so first give it the free resources of this layout.
         pool.set_free(layout.free_by_agent.get(free_key, self._initial_free[pool.agent_id]).copy())
+        # The placement needs a function that makes ids. `str()` returns "", which is enough here.
         make_empty_id = str  # the reservation is never made
         placement = place_new_instance(
             self._owner, spec, name, pool, peers, self._region, make_empty_id
@@ -364,7 +375,8 @@ class _LayoutSearch:
         if isinstance(placement, Refusal):
             return placement
         free_after = pool.copy_of_free(spec.pre_reserved_role)
-        # The task that receives the copy needs a port and memory, but only during the move.
+        # The task that receives the copy needs a port and memory, but only during the move. So they
+        # must be free, but `free_after` does not subtract them. Replicated volumes need no copy.
         for_receiver = None
         if not spec.data_outlives_agent:
             for_receiver = borrow_resources(
@@ -398,6 +410,8 @@ class _LayoutSearch:
         """Return why the moves that would lower the distance of one rule are not proposed."""
         fit = self._fits[rule_index]
         reasons: dict[str, str] = {}  # one for each immovable instance, and one for each host
+        # Consider each move that would help this rule. Either its instance cannot move, or the
+        # agent refuses it, or the search has rejected it for the sake of another rule.
         for names in (self._movable_names(layout), list(self._immovable)):
             for name, pools in self._candidates(layout, names):
                 locations = {**layout.locations, name: pools[0]}

@@ -7,8 +7,7 @@ A move takes an instance from its *source* reservation to a *target* reservation
 | WAITING | `MoveOffers` looks for an agent, and reserves the target |
 | COPYING | a sender task copies the volumes to a receiver task while the instance runs |
 | STOPPED | the instance is down for the last pass. This *pause* is limited by `--max-pause` |
-| SWITCHED | the copy is *proven* by equal checksums. The instance has the target, and starts there
-|
+| SWITCHED | equal checksums have *proven* the copy. The instance gets the target, and starts |
 
 One try with a sender and a receiver is a *session*. Before the switch, a failure leaves the
 instance on its source with all its data. Two kinds of moves involve replicated (Ceph) volumes:
@@ -18,6 +17,9 @@ volumes.
 The core calls `MoveRunner.step` in each of its steps. `pod` is the record of the moving instance,
 and `subscribed_at` is the time of the present subscription. A method that returns `MoveWait | None`
 returns what the move waits for, or None if there is no wait to show to the operator.
+
+`move.wants_target` says that the move has a target and still intends to switch to it. `move.to` is
+the host that the operator has named, or "". A wait is `blocked` if it may need an operator.
 """
 
 from collections.abc import Callable, Container, Mapping
@@ -149,7 +151,9 @@ class MoveRunner:
         self._offers.begin_step(subscribed_at)
         if not ledger.moves:
             return
+        # Only one instance of a pod type moves at a time. These types have such a move already.
         moving_types = {type_of(move.pod) for move in ledger.moves.values() if move.wants_target}
+        # `ordered` is when the move was requested.
         for name in sorted(ledger.moves, key=lambda name: (ledger.moves[name].ordered, name)):
             move = move_without_future_times(ledger.moves[name], now)
             if move is not ledger.moves[name]:
@@ -169,8 +173,9 @@ class MoveRunner:
         pod = ledger.pods.get(move.pod)
         if ledger.uninstalling is not None:
             return "the service is being uninstalled"
-        # Operations that give the instance new data, such as a restore, are skipped here: the move
-        # may be waiting for one. They cancel the move only by taking its source away.
+        # Some operations on the instance cancel its move. A restore or a replacement
+        # (NEW_DATA_ACTIVITIES) does not, because the move may just be waiting for its end. If such
+        # an operation takes the move's source away, the next check cancels the move.
         if why := why_cancelled(ledger, Activity.MOVE, move.pod, ignored=NEW_DATA_ACTIVITIES):
             return why
         if pod is None or pod.reservation is None or pod.reservation.resource_id != move.source:
@@ -182,6 +187,7 @@ class MoveRunner:
     ) -> MoveWait | None:
         """Take the next action of a move that has not switched."""
         pod = self._ledger.pods[move.pod]
+        # A proven copy no longer needs its source. So this comes before the check of the source.
         if move.wants_target and switching.is_proven(move, pod):
             return self._switch_if_target_usable(move, pod, subscribed_at, now)
         why_failed = self._why_source_lost(pod) or conversion.why_images_lost(self._ledger, move)
@@ -197,7 +203,14 @@ class MoveRunner:
     def _advance_with_copy(
         self, move: Move, pod: Pod, subscribed_at: float, now: float
     ) -> MoveWait | None:
-        """Check the target and the session of a move in COPYING or STOPPED, and then continue."""
+        """Check the target and the session of a move in COPYING or STOPPED, and then continue.
+
+        1. The target's agent is lost or no longer allowed: try another agent, or fail.
+        2. The target's volumes are too small, or lack a wanted encryption: reserve a new target.
+        3. No session runs: wait for the next one.
+        4. The session has failed: retry, or fail.
+        5. The session runs: follow the last pass, or the copy before it.
+        """
         assert move.target is not None
         assert pod.reservation is not None
         failures = self._failures
@@ -257,9 +270,11 @@ class MoveRunner:
         fit. `moving_types` has the types that are taken, and this method adds to it.
         """
         ledger = self._ledger
-        # With restored records, the target of an earlier move may have the newest data.
+        # If ZooKeeper was restored from an old copy, an earlier move may have switched without the
+        # records knowing. Its target then has the newest data, and must not be given up.
         if why := why_move_blocks_start(ledger, move.pod):
             return MoveWait(why, blocked=True)
+        # `MoveCleanup` must first remove what an earlier try or move has left over.
         if move.target is not None or move.session is not None:
             cleanup = (
                 "target is being released"
@@ -276,6 +291,7 @@ class MoveRunner:
             return MoveWait(why_blocked, blocked=True)
         if pod.type in moving_types:
             return MoveWait(f"another instance of {pod.type} moves first")
+        # A conversion to replicated volumes first needs its new images in Ceph.
         if why_not_ready := conversion.prepare_images(ledger, move, pod, self._new_id, now):
             return MoveWait(why_not_ready, blocked=conversion.is_wait_blocked(ledger, move))
         waited_seconds, refusals = self._offers.request_offer(move, now)
@@ -331,7 +347,12 @@ class MoveRunner:
         return None
 
     def _copy(self, move: Move, pod: Pod, now: float) -> MoveWait | None:
-        """Follow a running session, and stop the instance once the pause will be short enough."""
+        """Follow a running session, and stop the instance once the pause will be short enough.
+
+        The sender copies in repeated passes, each with the changes since the previous pass. It
+        reports the stage READY when further passes would not shorten the last pass, and estimates
+        its length.
+        """
         ledger = self._ledger
         session = move.session
         assert session is not None
@@ -352,10 +373,13 @@ class MoveRunner:
             return None
         if now - report.at > FRESH_REPORT_SECONDS:
             return MoveWait(f"agent {move.source_host} does not report how far the copy is")
+        # The instance also stops serving during its `shutdown-delay`, before it is killed.
         expected_pause = last_pass_seconds + ledger.shutdown_delay(pod.type)
         if expected_pause > move.max_pause:
             return self._on_pause_too_long(move, expected_pause, now)
         self._too_long_since.pop(session.id, None)
+        # The pause is short enough. Stop only if nothing would hold up the last pass or the
+        # restart.
         why_not_now = (
             why_not_copyable(ledger, pod)
             or why_stop_must_wait(ledger, pod)
@@ -402,8 +426,10 @@ class MoveRunner:
     def _keep_stopped(self, move: Move, pod: Pod, subscribed_at: float, now: float) -> None:
         """Keep the instance down until the proof arrives, but not beyond `--max-pause`.
 
-        Then the move fails, unless the instance was down before the move (`move.offline`). In that
-        case the copy is interrupted for a restart, if the instance should run and may run there.
+        After that time the move fails, and the instance starts on its source. But if the instance
+        was down anyway (`move.offline`), the move has caused no pause, and does not fail. It only
+        interrupts the copy, so that the instance can try to start. It does not even do that if the
+        instance is not expected to run, or if its host is in maintenance.
         """
         assert pod.reservation is not None
         self._stopper.stop(pod, StopTasks(tuple(task.name for task in pod.tasks), MOVING))
@@ -425,7 +451,13 @@ class MoveRunner:
     def _switch_if_target_usable(
         self, move: Move, pod: Pod, subscribed_at: float, now: float
     ) -> MoveWait | None:
-        """Check the target of a proven copy for the last time. Then switch, wait or fail."""
+        """Check the target of a proven copy for the last time. Then switch, wait or fail.
+
+        1. If a conversion cannot attach its volumes at present, wait until the pause times out.
+        2. Fail if the copy is of no use any more, or if the target's agent is lost or not allowed.
+        3. After a new subscription, wait for a sign that the target's agent still exists.
+        4. Switch.
+        """
         assert move.target is not None
         assert pod.reservation is not None
         ledger = self._ledger

@@ -6,6 +6,8 @@ task finishes with a checksum (`digest`) of its volumes. Equal checksums are the
 copy. A task that fails reports a code for the cause (`fault`).
 
 `MoveRunner` calls these functions in each step. They change no records.
+
+`move_without_future_times` also corrects stored times, so that the time limits of a move work.
 """
 
 from dataclasses import dataclass, replace
@@ -68,6 +70,7 @@ def session_failure(move: Move, subscribed_at: float, now: float) -> MoveFailure
         if culprit is None:
             return None
         return _failure_of_task(move, culprit, is_receiver=culprit is receiver)
+    # A `digest` is "" until its task has reported it.
     if sender is not None and sender.digest and receiver.digest not in ("", sender.digest):
         return MoveFailure("the two agents have found different checksums", transfer.DIFFERENT)
     finish_times = [task.since for task in move.tasks if task.state is TaskState.FINISHED]
@@ -82,9 +85,12 @@ def _task_to_blame(move: Move, failed_tasks: list[TransferTask], now: float) -> 
     For example, the target's disk is full. The sender only sees that its connection has closed, and
     its status may arrive first. The receiver's status has the real cause.
     """
+    # Best is a task that names a cause other than a broken connection.
     for task in failed_tasks:
         if task.fault not in ("", transfer.CONNECTION):
             return task
+    # Otherwise give the other task a moment to report. After that, prefer a task that has failed
+    # without any code, because its end has probably broken the other's connection.
     first_failed_at = min(task.since for task in failed_tasks)
     other_task_runs = any(task.live for task in move.tasks)
     if other_task_runs and now - first_failed_at < OTHER_SIDE_SECONDS:
@@ -96,7 +102,12 @@ def _task_to_blame(move: Move, failed_tasks: list[TransferTask], now: float) -> 
 
 
 def _failure_of_task(move: Move, task: TransferTask, is_receiver: bool) -> MoveFailure:
-    """Classify the failure of a task. `move.images` are new Ceph volumes that it copies into."""
+    """Classify the failure of a task. `move.images` are new Ceph volumes that it copies into.
+
+    1. The target's agent cannot attach or encrypt the new volumes: another agent may work.
+    2. A new Ceph volume is full: no other agent would help.
+    3. Otherwise the fault code says whether the target is to blame, and whether a retry can help.
+    """
     if is_receiver and move.images:
         attach_error = driver_error(task.message)
         if attach_error is not None:
@@ -116,6 +127,7 @@ def _failure_of_task(move: Move, task: TransferTask, is_receiver: bool) -> MoveF
     target_lacks_tool = is_receiver and task.fault in MISSING_TOOL_FAULTS
     blames_target = has_bad_target_volume or target_lacks_tool
     host = move.target_host if is_receiver or blames_target else move.source_host
+    # Mesos' message says that the executor has ended. A missing program is a likely cause.
     if Sign.EXECUTOR_TERMINATED in signs_in(why):
         why += ". `holdfast doctor` checks whether the agent has Python and rsync"
     is_permanent = task.fault in PERMANENT_FAULTS
@@ -129,6 +141,7 @@ def move_without_future_times(move: Move, now: float) -> Move:
     move's timeouts.
     """
     latest_plausible = now + CLOCK_TOLERANCE_SECONDS
+    # `since` is when the phase began, and `not_before` is the earliest time of the next session.
     if max(move.since, move.not_before) > latest_plausible:
         move = replace(move, since=min(move.since, now), not_before=min(move.not_before, now))
     for task in move.tasks:

@@ -30,6 +30,7 @@ def stop_for_move(
         # Under the rule ECHO, the gate only waits until the master confirms that all status updates
         # have arrived. Every other denial may last until an operator acts.
         return MoveWait(denial.reason.text, blocked=denial.rule is not StopRule.ECHO)
+    # `offline` is False because it is the move that stops the instance, which was running.
     ledger.put_move(replace(move.with_phase(MovePhase.STOPPED, now), stopped_at=now, offline=False))
     stopper.stop(pod, StopTasks(live_task_names, MOVING))
     return None

@@ -33,8 +33,10 @@ _BYTES_PER_MB = 1024**2
 def is_proven(move: Move, pod: Pod) -> bool:
     """Return whether the target has exactly the data that the instance has written on its source.
 
-    The sender's executor starts no task after the last pass has begun. A later executor could have
-    started one, so the checksums count only if the instance has had no later executor.
+    Equal checksums (`digest`) are not enough: no task may have written to the source afterwards.
+    The executor that ran the sender starts no task once the last pass has begun. But a new executor
+    could have started the server again. So the instance's last executor must still be the one that
+    the session has recorded.
     """
     session = move.session
     if move.phase is not MovePhase.STOPPED or session is None or session.over:
@@ -47,7 +49,11 @@ def is_proven(move: Move, pod: Pod) -> bool:
 
 
 def switch(ledger: Ledger, move: Move, new_id: Callable[[], str], now: float) -> Retired:
-    """Give the instance the target, and retire its source. Return the record of the source."""
+    """Give the instance the target, and retire its source. Return the record of the source.
+
+    `move.storage` is set for a *conversion*, which copies between local volumes and replicated
+    volumes in Ceph. `move.images` are the replicated volumes that it has copied into.
+    """
     pod = ledger.pods[move.pod]
     target = move.target
     assert target is not None
@@ -57,17 +63,21 @@ def switch(ledger: Ledger, move: Move, new_id: Callable[[], str], now: float) ->
     source_tasks = tuple(task for task in pod.tasks if not _is_backup_task(ledger, pod, task))
     source = Retired(new_id(), replace(pod, tasks=source_tasks, replace_at=None), reason, now)
     switched = move.with_phase(MovePhase.SWITCHED, now)
-    # An old status of the sender or the receiver may still arrive after their records are gone.
+    # Remember that the sender and the receiver were dropped on purpose. A late status of theirs
+    # then does not look like that of a task which the records have lost.
     ledger.give_up(task.id for task in move.tasks)
     ledger.put_move(replace(switched, target=None, session=None, message=""))
     ledger.put_pod(
         replace(
             pod,
+            # The receiver has run there, so the volumes surely exist, and they have data (`used`).
             reservation=replace(
                 target.after_launch(), used=True, volumes=_holding_data(target.volumes)
             ),
             tasks=tuple(_task_on_target(ledger, pod, task, new_id, now) for task in pod.tasks),
+            # The peers know the old address until the instance serves again.
             address_before_move=origin_of(pod),
+            # A pending restart or replacement is pointless, because the instance starts anew.
             pending_restart=None,
             replace_at=None,
             replicated_volume_ids=move.images if move.storage else pod.replicated_volume_ids,
@@ -99,6 +109,7 @@ def _put_images_into_use(ledger: Ledger, move: Move) -> None:
     for image_id in move.images:
         image = ledger.replicas.volumes[image_id]
         encryption = replace(image.encryption, new=False) if image.encryption else None
+        # A volume without `left` is in use by its instance.
         ledger.replicated.put(replace(image, left=None, used=True, encryption=encryption))
 
 
@@ -130,7 +141,8 @@ def _task_on_target(
 ) -> Task:
     """Return the record of an ended task as the instance keeps it after the switch.
 
-    The record keeps the task's goal, and loses the facts about its container. The old task id stays
+    The record still shows whether the task has reached its goal, so a finished one-time task does
+    not run again. It loses its failures, and the facts about its container. The old task id stays
     with the retired source, because the core uses it to ask Mesos about that agent. Only a backup
     task keeps its id, by which the backup run finds it.
 
@@ -171,6 +183,10 @@ def give_up_target(ledger: Ledger, move: Move, new_id: Callable[[], str], now: f
     """Retire the target of a move that will not use it. Return the line for the log.
 
     The volumes are destroyed if `move.disposable` says that they are only a half copy.
+
+    1. The target is only a reservation for an instance with replicated volumes: it is released.
+    2. The target is a half copy: it is retired, and its volumes are destroyed.
+    3. The target may have other data: its volumes, local or in Ceph, are kept for an operator.
     """
     target = move.target
     assert target is not None
@@ -186,9 +202,8 @@ def give_up_target(ledger: Ledger, move: Move, new_id: Callable[[], str], now: f
     reason = HALF_COPY if is_disposable else KEPT_TARGET
     retired = Retired(new_id(), Pod(pod_type, index, target), reason, now)
     ledger.put_retired(retired)
-    destroy_disposable_volumes(
-        ledger, retired, now
-    )  # destroys volumes only if the reason allows that
+    destroy_disposable_volumes(ledger, retired, now)  # does nothing with the reason KEPT_TARGET
+    # A target without local volumes may have had its copy in Ceph. Protect that if it is in doubt.
     kept_images = [] if move.disposable or target.volumes else keep_half_copies(ledger, move.pod)
     if is_disposable and not kept_images:
         return f"removing the half copy of {move.pod} on {target.hostname}"

@@ -44,16 +44,17 @@ def target_spec(
     # The current definition, but with the kind of volumes (local or replicated) that the pod has.
     wanted = with_present_volume_kind(records.service.pod(pod.type), pod, records.replicas)
     launched = records.configs[pod.launched_with].pod(pod.type) if pod.tasks else wanted
-    # If the current definition has less of any resource, reserve as for the last launch.
+    # An update may not have reached the instance yet, so it may start on the target with the
+    # definition of its last launch. If the current definition has less of any resource, reserve as
+    # for that launch.
     amount_pairs = zip(
         required_amounts(wanted, DEFAULT_EXECUTOR_SHARE),
         required_amounts(launched, DEFAULT_EXECUTOR_SHARE),
         strict=True,
     )
     spec = wanted if all(new >= old for new, old in amount_pairs) else launched
-    resized = with_requested_sizes(
-        wanted, records.sizes, pod.name
-    )  # with sizes that operators have set
+    # Operators may have given this instance larger volumes than svc.yml has.
+    resized = with_requested_sizes(wanted, records.sizes, pod.name)
     wanted_by_path = {volume.path: volume for volume in resized.volumes}
     target_volumes = tuple(
         _target_volume(volume, wanted_by_path.get(volume.path), volume_use.get(volume.id))
@@ -87,6 +88,7 @@ def _target_volume(source: Volume, wanted: VolumeSpec | None, use: VolumeUse | N
         exceeds_its_size = use.used > source.size_mb  # few agents enforce the size
         if source.kind is VolumeKind.MOUNT:
             min_size_mb = min(min_size_mb, data_mb)  # the disk may be far larger than the data
+        # A new MOUNT disk cannot hold more than its size, so it must fit the measured data.
         elif wanted.kind is VolumeKind.MOUNT or exceeds_its_size:
             min_size_mb = max(min_size_mb, data_mb)
     return replace(wanted, size_mb=max(wanted.size_mb, math.ceil(min_size_mb)))
@@ -108,8 +110,8 @@ def why_target_unusable(
     breach_of_policy = breach or reservation_breach(guardrails, target)
     if breach_of_policy:
         return f"the policy no longer allows {host}: {breach_of_policy}"
-    # GROUP_BY compares the counts of instances. Targets count as instances during a move, which
-    # would distort that comparison.
+    # GROUP_BY is not checked again. It compares the numbers of instances in each group. During a
+    # move both the source and the target count, which would distort that comparison.
     rules = [rule for rule in spec.placement if rule.operator is not Operator.GROUP_BY]
     refusal = first_refusal(rules, target, peers)
     return f"the placement rules no longer allow {host} ({refusal})" if refusal else None
@@ -146,6 +148,7 @@ def forbidden_moves(ledger: Ledger) -> frozenset[str]:
     """Return the instances whose last move names a host (`--to`) that the policy forbids."""
     names = set()
     for name, move in ledger.moves.items():
+        # The region and zone of the named host, if this scheduler has seen them.
         agent = ledger.observed.named_move_targets.get(move.to)
         if agent is None:
             continue

@@ -32,6 +32,7 @@ def pod_types_at_risk(view: View) -> Iterator[tuple[PodSpec, dict[str, str | Non
     for spec in view.service.pods:
         if not SMALLEST_QUORUM <= spec.count <= LARGEST_QUORUM:
             continue
+        # The pod type needs a majority if a single serving instance would mean a lost majority.
         needs_majority = worst_loss(spec, 1) is LossKind.MAJORITY
         if not needs_majority:
             continue

@@ -57,7 +57,8 @@ def prepare_instance_mounts(
             unmounting_ids.append(volume.id)
 
     if is_half_restored(pod):
-        # The claim then shows the unfinished restore of a backup, even if the records are lost.
+        # A backup is being restored into the volumes. The prefix records that in their claims, so
+        # that it is known even if the records are lost.
         launch = RESTORES + launch
     return prepare_volume_mounts(
         ledger, pod.name, volumes, placement.reservation, launch, unmounting_ids
@@ -98,10 +99,13 @@ def prepare_volume_mounts(
             monitors=" ".join(pool.monitors),
             pool=pool.pool,
             user=pool.user,
+            # The agent's host and zone as Ceph names them; "" if Ceph does not know them.
             host=ceph_host.name if ceph_host is not None else "",
             zone=ceph_zone_of(pool, reservation),
             owner=ledger.service.user,
+            # A volume that a task may have written to (`used`) is never formatted.
             may_format=not volume.used,
+            # The seconds that the driver waits for an unmount before it fences the previous writer.
             patience=UNMOUNT_WAIT_SECONDS if volume.id in unmounting_ids else 0,
             encrypted=volume.encryption is not None,
         )
@@ -115,8 +119,9 @@ def _may_executor_be_ending(pod: Pod, placement: Placement) -> bool:
     Mesos offers the resources of the tasks before their executor has ended. The executor's own
     share is missing from such an offer, so the placement reserves that share again.
 
-    FAILED tasks count only with this sign. Tasks also fail when their machine reboots, and no
-    unmount follows a reboot.
+    After FINISHED or KILLED tasks an unmount is always expected. After FAILED tasks it is expected
+    only if the placement reserves something again (`placement.reserve`), which shows that the
+    executor still lives. Tasks also fail when their machine reboots, and no unmount follows that.
     """
     reservation = pod.reservation
     if reservation is None or reservation.resource_id != placement.reservation.resource_id:
@@ -134,6 +139,8 @@ def _is_being_unmounted_elsewhere(ledger: Ledger, pod: Pod, volume_id: str) -> b
 
     After a failover the result is False, because a failover never waits for the previous agent.
     """
+    # A retired reservation is one that the instance has left. It keeps the instance's record of
+    # that time, with the tasks and the mounted volumes.
     retired_reservations = [ledger.retired[id_] for id_ in ledger.index.retired_of(pod.name)]
     with_volume = [
         retired

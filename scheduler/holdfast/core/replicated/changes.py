@@ -1,8 +1,8 @@
 """Decides which request a replicated volume needs next in Ceph, and records its success.
 
 A replicated volume is an image in Ceph. Its record in the ledger (the service's records in memory)
-says what is wanted: the image must exist, have a size, get or lose snapshots, or be destroyed. The
-storage runner calls three functions for each volume:
+says what is wanted: the image must exist, have a size, get the snapshots in `take`, lose those in
+`drop`, or be destroyed (`destroy`). The storage runner calls three functions for each volume:
 
 1. `refreshed_record` adds the wishes that follow from the instance and the snapshot schedule.
 2. `next_change` compares the record with the image, and returns one request for Ceph.
@@ -11,6 +11,9 @@ storage runner calls three functions for each volume:
 A volume is *retired* (its record has `left`) while its instance does not use it. A *foreign* volume
 belongs to another installation, or an operator has typed `volumes forget` for it. The *claim* is
 an object next to the image, which names the volume's owner even if the records are lost.
+
+`created` says that the image was made, and `used` that a task may have written to it. The `epoch`
+is the number of the last launch on the volume.
 """
 
 from collections.abc import Container, Iterator
@@ -82,6 +85,7 @@ def is_known_good(ledger: Ledger, volume: ReplicatedVolume, now: float) -> bool:
         return False
     measurement = ledger.observed.evidence.volumes.get(volume.id)
     fault = measurement.fault if measurement is not None else None
+    # The executor has reported a fault of the file system. A full volume still has healthy data.
     if fault is not None and fault.kind != NO_SPACE:
         return False
     for task in pod.tasks:
@@ -95,7 +99,8 @@ def is_known_good(ledger: Ledger, volume: ReplicatedVolume, now: float) -> bool:
 
 def refreshed_record(ledger: Ledger, volume: ReplicatedVolume, now: float) -> ReplicatedVolume:
     """Return the record, updated from the state of its instance and from its snapshot schedule."""
-    if is_half_copy(volume):  # A move was copying data into the volume.
+    # A half copy is a volume that a move copies into. It is destroyed if the move has given it up.
+    if is_half_copy(volume):
         return marked_if_abandoned(ledger, volume)
     if volume.left is not None:
         return _refreshed_retired(ledger, volume, volume.left, now)
@@ -112,8 +117,10 @@ def _refreshed_retired(
 ) -> ReplicatedVolume:
     """Return the updated record of a retired volume.
 
-    A *found* volume is one that Ceph has shown and the records did not expect. Its instance would
-    continue with it. That is ruled out if the instance runs on local volumes, or was removed.
+    A *found* volume is one that Ceph has shown and the records did not expect. At its next start
+    the instance would continue with that volume. That must not happen if the instance runs on local
+    volumes, or was removed from svc.yml. So the volume then gets another reason, with which it is
+    an ordinary retired volume.
     """
     if volume.is_found:
         if runs_on_local_volumes(ledger, volume.pod):
@@ -141,6 +148,7 @@ def _with_scheduled_snapshots(
     if is_snapshot_pending and len(image.snapshots) < MOST_SNAPSHOTS:
         return volume
 
+    # When the schedule last requested a snapshot, or else when the volume was requested.
     last_scheduled_at = max(volume.scheduled, volume.at)
     if last_scheduled_at > now:  # A clock was ahead.
         return replace(volume, scheduled=now, at=min(volume.at, now))
@@ -169,6 +177,15 @@ def next_change(
     """Return the next request for the volume; None if it needs none, or none is possible now.
 
     `failed` has the requests that have failed lately. The volume's other requests go first.
+
+    The first case that applies decides:
+
+    1. The volume is to be destroyed: remove it, once nothing uses it.
+    2. It was forgotten: mark its claim.
+    3. Its image does not exist yet: create it.
+    4. Its image is missing or not listed yet: do nothing.
+    5. Its claim names another or an earlier framework id: take the claim over.
+    6. Otherwise grow it, remove or take snapshots, or flatten it.
     """
     if volume.destroy:
         if _may_be_mounted(ledger, volume, now) or _snapshots_needed_for_clones(ledger, volume):
@@ -273,6 +290,7 @@ def _may_be_mounted(ledger: Ledger, volume: ReplicatedVolume, now: float) -> boo
     A task on a reachable agent is stopped first, and gets time to unmount. The destruction waits
     neither for an unreachable task nor for a task that hangs, because the removal fences them.
     """
+    # A conversion is a move between local and replicated volumes. Its tasks mount the volume too.
     if may_conversion_be_unmounting(ledger, volume, UNMOUNT_WAIT_SECONDS, now):
         return True
     storage_usable_since = ledger.replicas.storages[volume.storage].since
@@ -295,7 +313,8 @@ def _may_be_mounted(ledger: Ledger, volume: ReplicatedVolume, now: float) -> boo
 def record_after_change(volume: ReplicatedVolume, change: requests.Request) -> ReplicatedVolume:
     """Return the record after Ceph has carried out `change`, so that it is not requested again."""
     if isinstance(change, requests.Create):
-        # This also holds if the image was destroyed meanwhile. It then stays missing.
+        # Even if the image has vanished since, it counts as created. It is then reported as
+        # missing, and not created again as an empty volume.
         return replace(volume, created=True)
     if isinstance(change, requests.Adopt) and volume.left is None:
         return replace(volume, foreign=False)

@@ -9,6 +9,10 @@ A volume is *retired* (its record has `left`) while its instance does not use it
 the records lack, or that was used later than they say, is retired as *found*. `supply.py` decides
 afterwards whether the instance continues with it. A *foreign* volume is ignored: it belongs to
 another installation with the same service name, or an operator has typed `volumes forget`.
+
+A claim is `complete` once its image exists, `formatted` once that has a file system, and `removed`
+once its destruction has begun. `--rebuild` is the scheduler's option that makes new records after a
+loss. `ledger.framework.all` has the present and all previous framework ids.
 """
 
 from dataclasses import replace
@@ -36,9 +40,11 @@ INSTANCE_REMOVED = Cause(CauseCode.OTHER, "svc.yml did not ask for its instance 
 def is_relevant_image(ledger: Ledger, volume_id: str, image: ImageState) -> bool:
     """Return whether the scheduler must process this entry of a storage's listing.
 
-    Only a claim that has neither an image nor a record can be irrelevant. Usually an operator's
-    command has dropped that record. But after a loss of the records, the claim may belong to the
-    instance's newest volume, and an older volume must not silently take its place.
+    An entry is skipped only if it is a leftover claim, with neither an image nor a record. Usually
+    the image was lost, and an operator has dropped the record with `volumes forget`. Such a claim
+    still counts if another framework owns it, or if `--rebuild` has made the instance's record. It
+    may then belong to the instance's newest volume, and an older volume must not silently take its
+    place.
     """
     claim = image.claim
     image_exists = image.size_mb is not None
@@ -58,6 +64,14 @@ def update_record_from_claim(
     """Create, correct or drop the record of a volume, so that it agrees with the image's claim.
 
     Return a warning for the operator; "" if nothing unusual was found.
+
+    1. The volume has no record. It gets one, if this framework owns the claim.
+    2. The volume is foreign. It is ignored, unless this framework has used it since.
+    3. Another framework has taken the claim over. The record is dropped.
+    4. The claim has a later epoch, and the volume is retired. It becomes a found volume.
+    5. The claim has a later epoch, and the volume is in use. The instance's record is outdated.
+
+    In cases 1, 4 and 5, and if nothing is unusual, the record then gets the facts of the claim.
     """
     claim = image.claim
     if claim is None:
@@ -91,7 +105,8 @@ def update_record_from_claim(
             f"volume {volume_id} of {volume.pod} was used later than the records knew, and is kept"
         )
     elif is_claim_newer and claim.formatted and not claim.is_for_restore:
-        # The volume has data, so the instance must not repeat its first-time tasks on it.
+        # The volume has data that the records do not know of. So mark the instance's first-time
+        # tasks, which prepare an empty volume, as done.
         warning = protect_outdated_instance(ledger, volume.pod)
     return _store(ledger, volume, image, claim) or warning
 

@@ -8,6 +8,8 @@ to Ceph. A refused command raises an error; otherwise it returns the reply for t
 Each image has a *claim*, an object next to it that names its owner. The claim can outlast the
 image. A *foreign* volume is ignored: another installation with the same service name owns it, or an
 operator has forgotten it. A *found* volume is one that Ceph has shown, and the records had lacked.
+
+The last part of the file checks the free space of pools, for commands that grow or add volumes.
 """
 
 import re
@@ -95,7 +97,9 @@ def check_destruction(
         _require_no_unrecorded_user(ledger, volume)
     if not volume.foreign:
         return volume, None
-    # The image may be deleted or half destroyed. Its remaining claim can still be destroyed.
+    # A foreign volume needs only its claim here. The image itself may be deleted or half destroyed,
+    # and the claim can still be destroyed. But refuse if the storage is unavailable, the claim is
+    # missing, or the image was renamed or exchanged (`displaced`).
     image = (
         None
         if ledger.replicas.why_unavailable(volume.storage)
@@ -104,6 +108,7 @@ def check_destruction(
     if image is None or image.claim is None or image.displaced:
         image = require_usable_image(ledger, volume)  # This raises the fitting refusal.
     assert image.claim is not None
+    # The removal names the epoch, the number of the last launch. Ceph refuses it after a later one.
     return replace(volume, epoch=image.claim.epoch), image.claim.owner.framework_id
 
 
@@ -134,8 +139,9 @@ def destroy(ledger: Ledger, volume: ReplicatedVolume) -> str:
 def forget(ledger: Ledger, volume_id: str, now: float) -> str:
     """Make a volume foreign: it stays in Ceph, and is never used or destroyed automatically.
 
-    If the image no longer exists, the record is dropped instead. But if the claim of such a volume
-    names another framework, the record stays: without it, the claim would block the instance.
+    If the image no longer exists, the record is dropped instead. The exception is a claim that
+    names another framework. Such a claim without a record keeps the instance from starting until an
+    operator decides. So the record must stay, as the proof of that decision.
     """
     volume = record_of(ledger, volume_id, now)
     image = ledger.replicas.image_of(volume)
@@ -143,6 +149,7 @@ def forget(ledger: Ledger, volume_id: str, now: float) -> str:
         return _forget_instead_of_destroying(ledger, volume, image)
 
     claim = image.claim if image is not None else None
+    # The storage lists a missing image without a size.
     is_image_gone = volume.created and image is not None and image.size_mb is None
     has_other_owner = claim is not None and claim.owner.framework_id not in ledger.framework.all
     if is_image_gone and not has_other_owner:
@@ -183,6 +190,7 @@ def _forget_instead_of_destroying(
     The record stays, because the volume would otherwise be found again. A destruction that has
     begun is given up only during an uninstall, or while the storage is unavailable.
     """
+    # The first step of a destruction marks the claim as `removed`.
     has_begun = image is not None and image.claim is not None and image.claim.removed
     begun_message = f"the destruction of volume {volume.id} has begun, and cannot be undone"
     if (
@@ -217,6 +225,7 @@ def request_snapshot(ledger: Ledger, target: str, name: str, now: float) -> str:
             f" not begin with {SCHEDULED_PREFIX} or {FOR_CLONE}. {_UNCHANGED}"
         )
     volumes = _volumes_in_use(ledger, target) or [record_of(ledger, target, now)]
+    # Check all volumes first. `take` then gets the name: it lists the snapshots still to be taken.
     for volume in volumes:
         _require_snapshot_possible(ledger, volume, name)
     for volume in volumes:
@@ -227,6 +236,7 @@ def request_snapshot(ledger: Ledger, target: str, name: str, now: float) -> str:
 
 def _volumes_in_use(ledger: Ledger, target: str) -> list[ReplicatedVolume]:
     """Return the volumes in use that a volume id, an instance's name or a pod type selects."""
+    # A volume has `left` only while its instance does not use it.
     volumes = [
         volume
         for volume in ledger.replicated.volumes.values()
@@ -257,6 +267,7 @@ def destroy_snapshot(ledger: Ledger, target: str, now: float) -> str:
     volume = record_of(ledger, volume_id, now)
     require_snapshot(ledger, volume, name)
     _require_not_foreign(volume)
+    # `drop` lists the snapshots that are still to be removed.
     names_without_duplicates = dict.fromkeys((*volume.drop, name))
     ledger.replicated.put(replace(volume, drop=tuple(names_without_duplicates)))
     return f"snapshot {name} of volume {volume_id} will be destroyed"

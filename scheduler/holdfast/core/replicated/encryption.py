@@ -8,6 +8,10 @@ from a secret that svc.yml names, or made by the scheduler. The core never has a
 A clone of a snapshot needs the key of its original. The clone gets a copy of that key under its own
 id, so that either volume can be destroyed alone. The *origin* of a key is the id of the volume for
 which the key was first made.
+
+In an `Encryption`, `secret` is the path of the secret, or "" for a key that the scheduler has made.
+`new` lets an executor set up the encryption, which is allowed only on an empty volume. `identifier`
+is the kernel's name of the key, once an executor has reported it.
 """
 
 from dataclasses import replace
@@ -40,6 +44,11 @@ def with_requested_key(
     """Return the first record of a volume with its encryption, and request its key.
 
     A new key is never made at any other moment.
+
+    1. A clone of a known volume (`source.volume_id`) is encrypted like that volume.
+    2. Any other volume is plain, unless encryption is `wanted`.
+    3. A clone of another service's volume gets its key later.
+    4. An empty volume gets a new key.
     """
     source = volume.source
     if source is not None and source.volume_id:
@@ -63,6 +72,7 @@ def _with_key_of_original(
     identifier, the scheduler cannot check that the secret has the right value.
     """
     encryption = _encryption_of_snapshot(ledger, source)
+    # Request a key that the scheduler has made, or a derived key whose identifier is known.
     if encryption is not None and (encryption.identifier or not encryption.secret):
         identifier = encryption.identifier if encryption.secret else ""
         ledger.key_effects.append(
@@ -141,6 +151,7 @@ def with_inherited_key(ledger: Ledger, volume: ReplicatedVolume, claim: Claim) -
     claimed = encryption_in_claim(volume.id, claim)
     if encryption is None or claimed is None or volume.foreign:
         return volume
+    # Go on only for a clone, whose claim names an origin, and only once its image exists.
     if not claim.complete or not claimed.origin:
         return volume
     if volume.source is not None and not encryption.origin:

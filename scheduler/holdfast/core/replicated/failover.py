@@ -30,7 +30,10 @@ from holdfast.service.instance_names import task_id
 from holdfast_executor.contract.causes import CANNOT_ENCRYPT
 
 _FAULTS_OF_THE_VOLUME = (Fault.STALE, Fault.MISSING, Fault.DAMAGED, Fault.REPLAYING)
-"""The faults that cause no failover, because another agent would fail in the same way."""
+"""The faults that cause no failover, because another agent would do no better.
+
+A later launch has the volume (STALE), the image is missing or damaged, or the agent is still busy
+with a slow mount that another agent would have to begin again (REPLAYING)."""
 
 _OTHER_DRIVER_MESSAGES = (
     "Unexpected termination of the subprocess",
@@ -61,6 +64,7 @@ def agent_to_leave(
             f"{name} has no replicated volume, so its data cannot follow it. Nothing was"
             " changed. `holdfast recover` tells what can be done"
         )
+    # svc.yml no longer has the instance.
     if ledger.position_if_wanted(name) is None:
         raise Conflict(f"{name} is being decommissioned. Nothing was changed")
     if pod.reservation is None:
@@ -84,9 +88,11 @@ def fail_over(ledger: Ledger, name: str, why: str, new_id: Callable[[], str], no
     pod = ledger.pods[name]
     assert pod.reservation is not None
     cause = Cause(CauseCode.FAILED_OVER, why)
+    # `replace_at` is the time of a planned replacement, which the failover makes pointless.
     ledger.put_retired(Retired(new_id(), replace(pod, replace_at=None), cause, now))
 
     tasks = tuple(_task_after_failover(ledger, pod, task, cause, new_id, now) for task in pod.tasks)
+    # If the instance has served, remember its old address until it serves on the new agent.
     peers_know_address = has_served(pod)
     ledger.put_pod(
         replace(
@@ -122,9 +128,9 @@ def _task_after_failover(
         task,
         id=task_id(ledger.service.name, pod.name, task.name, new_id()),
         ready=False,
-        backoff_ends_at=min(
-            task.backoff_ends_at, now
-        ),  # Its failures still count, but it has no backoff.
+        # Its failures still count, but it has no backoff.
+        backoff_ends_at=min(task.backoff_ends_at, now),
+        # These three describe the container on the old agent.
         mount_state=None,
         fenced=(),
         ip=None,
@@ -185,9 +191,8 @@ def _attach_error(pod: Pod) -> StorageError | None:
     for task in pod.tasks:
         if task.launched_at != last_launch_at:
             continue
-        if (
-            task.last_failure is None or task.last_failure.at < task.since
-        ):  # This launch has not failed.
+        # A failure from before the task's last change of state belongs to an earlier launch.
+        if task.last_failure is None or task.last_failure.at < task.since:
             continue
         if error := launch_error(task):
             return error
@@ -223,6 +228,7 @@ def launch_error(task: Task) -> StorageError | None:
 
 def driver_error(message: str) -> StorageError | None:
     """Return the error of a volume driver that a task's status message quotes; None if none."""
+    # Holdfast's own driver writes its errors in a form that `error_in` finds.
     error = error_in(message)
     if error is not None:
         return error

@@ -70,9 +70,8 @@ def describe_foreign_choice(replicas: Replicas, instance: str, path: str) -> str
         f" this name (framework {image.claim.owner.framework_id})",
         _restore_advice(latest_id, image),
     ]
-    if later_id := newer_foreign_volume_id(
-        replicas, latest_id
-    ):  # That volume has a record: it was forgotten.
+    # A volume with still later data may exist. It does not block, because it was forgotten.
+    if later_id := newer_foreign_volume_id(replicas, latest_id):
         sentences.append(f"It is OLDER than volume {later_id}")
     if older_ids:
         sentences.append(f"Older or incomplete: {', '.join(older_ids)}")
@@ -105,7 +104,10 @@ def _is_claimed_for(claim: Claim, instance: str, path: str) -> bool:
 
 
 def _is_complete(claim: Claim) -> bool:
-    """Return whether the volume was fully created, is no move's half copy, and is not removed."""
+    """Return whether the volume was fully created, and is not being destroyed.
+
+    The unfinished copy that a move has left (a *half copy*) does not count as complete.
+    """
     return claim.complete and not claim.is_half_copy and not claim.removed
 
 

@@ -28,6 +28,7 @@ def pod_volumes_breach(ledger: Ledger, spec: PodSpec) -> Breach | None:
     guardrails = ledger.guardrails
     if not guardrails.applies:
         return None
+    # First the rules on the definition itself, and then those on the state of each pool.
     if breach := new_volumes_breach(guardrails, spec):
         return breach
     for volume_spec in spec.replicated_volumes:
@@ -60,7 +61,8 @@ def volume_return_breach(ledger: Ledger, volume: ReplicatedVolume) -> Breach | N
     """Return the breach that forbids a start on this old volume, or on a clone of its snapshot."""
     breach = volume_creation_breach(ledger, volume.storage, volume.encryption is not None)
     if breach is None and volume.foreign:
-        # Another installation with this service's name may have had another data class.
+        # The volume is foreign: it may be from another installation with this service's name, which
+        # may have had another data class. So judge it like a clone of an unknown service.
         return clone_breach(ledger.guardrails, ledger.service.name, volume.storage, {})
     return breach
 
@@ -90,6 +92,8 @@ def clone_breach(
     The source's data class is known if the policy assigns one, or if `data_classes` has the source.
     That mapping has the services of this framework. A volume does not show its data class, so any
     other source may have each data class that is allowed to use `storage`.
+
+    `guardrails.reads` allows the clone only if this service has all rules of each such class.
     """
     policy = guardrails.policy
     source_name = source_service.strip("/")

@@ -65,6 +65,7 @@ def is_kill_stuck(ledger: Ledger, retired: Retired, killable_since: float, now: 
     `retired` is a reservation that its instance has left, so its tasks are being killed. The time
     counts from the retirement or from `killable_since`, whichever is later.
     """
+    # `former_record` is the instance's record from that reservation, with the tasks there.
     if not retired.former_record.has_live_tasks:
         return False
     grace_periods: list[float] = []

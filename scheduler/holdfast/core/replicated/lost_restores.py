@@ -36,7 +36,8 @@ UNDECIDED = Cause(
 def is_rebuilt(pod: Pod) -> bool:
     """Return whether `--rebuild` has made this record, so that only the claims name its volumes.
 
-    Such a record is recognized by being bare: it has no volume, task, hook or replacement.
+    Such a record is recognized by being bare. Any other record has a volume, a task, a hook that
+    must run before its first start, or a predecessor that it replaces.
     """
     return not (pod.replicated_volume_ids or pod.tasks or pod.pending_hook or pod.predecessor)
 
@@ -83,6 +84,7 @@ def _hold(ledger: Ledger, volumes: list[ReplicatedVolume]) -> None:
         same_launch_ids = [
             other.id for other in volumes if other.used and other.epoch == volume.epoch
         ]
+        # `volumes restore` with one of the volumes in `together` brings back all of them.
         retirement = replace(volume.left, reason=UNDECIDED, together=tuple(sorted(same_launch_ids)))
         ledger.replicated.put(replace(volume, left=retirement))
 
@@ -91,6 +93,13 @@ def _is_in_doubt(ledger: Ledger, pod: Pod, types_in_restore: Container[str]) -> 
     """Return whether only an operator can know which volume has the instance's right data.
 
     `types_in_restore` has the pod types of which some instance is being restored.
+
+    That is so in four cases:
+
+    1. A volume of the instance is held already.
+    2. Its newest volume was never used, so a restore or a replacement had just begun.
+    3. An operator had forgotten its newest volume.
+    4. A backup was being restored into the instance, or into an instance with the same data.
     """
     if _held_volumes(ledger, pod.name) or _has_unformatted_successor(ledger, pod):
         return True
@@ -118,6 +127,7 @@ def why_undecided(ledger: Ledger, instance: str) -> str | None:
     else:
         return None
 
+    # Propose the volumes that have data (`used`). Those from before the restore come first.
     candidates = [volume for volume in held_volumes if volume.used and not volume.destroy]
     restore_target_ids = []
     previous_ids = []
@@ -177,6 +187,7 @@ def _forgotten_newest_volume(ledger: Ledger, instance: str) -> ReplicatedVolume 
 def _has_unformatted_successor(ledger: Ledger, pod: Pod) -> bool:
     """Return whether the instance's newest volume was never formatted, and is not its first."""
     newest = _newest_volume(ledger, pod.name)
+    # A new volume gets the instance's next epoch, so only a first volume has the epoch 1.
     return newest is not None and not newest.used and newest.epoch > 1
 
 
@@ -186,6 +197,4 @@ def _is_being_restored(ledger: Ledger, pod: Pod) -> bool:
         newest = _newest_volume(ledger, pod.name)
         if newest is not None:
             return was_restore_target(ledger.replicas, newest)
-    return (
-        pod.restore_source is not None
-    )  # `source` is the backup that the instance is filled from.
+    return pod.restore_source is not None  # the backup that the instance is being filled from

@@ -35,6 +35,7 @@ def is_only_a_copy(volume: ReplicatedVolume) -> bool:
     """
     if volume.left is None or not is_half_copy(volume):
         return False
+    # That mark is stored as the `subject` of the reason for the retirement.
     return volume.left.reason.subject != KEEP_HALF_COPY
 
 
@@ -54,6 +55,7 @@ def marked_if_abandoned(ledger: Ledger, volume: ReplicatedVolume) -> ReplicatedV
     """
     if not is_only_a_copy(volume) or volume.destroy or volume.foreign:
         return volume
+    # A new scheduler *doubts* each unfinished move until it knows that its records are current.
     move_may_have_switched = volume.pod in ledger.observed.doubted_moves
     if is_target_of_move(ledger, volume) or move_may_have_switched:
         return volume
@@ -116,8 +118,11 @@ def why_newest_data_may_be_elsewhere(ledger: Ledger, instance: str, spec: PodSpe
 def _why_other_storage_unchecked(ledger: Ledger, instance: str, spec: PodSpec) -> str | None:
     """Return why the instance waits for a storage that `spec` does not use; None if it need not.
 
-    The instance waits for the first response of each storage that it may have been converted to.
-    A storage that fails blocks the instance only if a move was copying its data there.
+    A *storage* is a Ceph pool. Example: the records say that `db-0` has a local volume, but svc.yml
+    asks for the storage `fast`. A conversion may have finished, which only `fast` can show. So the
+    instance waits for the first response of each storage that it may have been converted to. If
+    that response is a failure, the instance keeps waiting only if a move was copying its data
+    there.
     """
     volumes = _own_volumes(ledger, instance)
     possible_storages = {volume.storage for volume in volumes}
@@ -128,6 +133,7 @@ def _why_other_storage_unchecked(ledger: Ledger, instance: str, spec: PodSpec) -
 
     for storage in sorted(possible_storages - storages_of_spec):
         observed = ledger.replicas.storages.get(storage, ObservedStorage())
+        # `images` is None until the storage has listed its images once.
         if observed.images is not None:
             continue
         outage = ledger.replicas.why_unavailable(storage)
@@ -180,6 +186,7 @@ def runs_on_local_volumes(ledger: Ledger, instance: str) -> bool:
 def retired_local_volume_ids(ledger: Ledger, instance: str) -> list[str]:
     """Return one volume id for each set of local volumes that the instance could return to."""
     volume_ids = []
+    # A retired reservation is one that the instance has left. It keeps its volumes.
     for retired_id in ledger.index.retired_of(instance):
         retired = ledger.retired[retired_id]
         if retired.reason.code is CauseCode.HALF_COPY or not retired.reservation.volumes:

@@ -29,11 +29,13 @@ def volumes_returning_with(
     if volume.left is None:
         companions = _volumes_in_use(replicas, volume.pod)
     else:
+        # `together` has the ids of all volumes that the instance had when it left this one.
         companions = [
             replicas.volumes[id_] for id_ in volume.left.together if id_ in replicas.volumes
         ]
     returning = [volume]
     for other in companions:
+        # Skip the volume itself, and those that are being destroyed or were forgotten (`foreign`).
         if other.path == volume.path or other.destroy or other.foreign:
             continue
         can_return = (

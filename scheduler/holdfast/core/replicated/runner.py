@@ -13,6 +13,10 @@ There are two kinds of request:
 
 The runner's own state is not stored. Each request may be repeated, so a new scheduler simply
 inspects the storages, and derives the changes again from the ledger: the records in memory.
+
+The runner is also the entry for starts: `ensure_volumes` gives an instance its volumes, or says why
+it must wait. And if an agent could not attach a volume, `handle_attach_failures` moves the instance
+to another agent, where it starts after a new inspection.
 """
 
 import math
@@ -53,7 +57,9 @@ RETRY_SECONDS = 5.0
 """The pause after a failed request, and the time between two scans of all volumes' records."""
 
 RESPONSE_SECONDS = 15.0
-"""A slower response to an inspection is dated this long after its request: it may be that old."""
+"""The state in a response counts as observed at most this long after the request was sent.
+
+A response that took a minute may show the state of a minute ago, so it must not count as fresh."""
 
 INSPECTION_TIMEOUT_SECONDS = 120.0
 """After this time without a response, an inspection counts as failed."""
@@ -68,7 +74,7 @@ FLATTEN_LIMIT_SECONDS = 3000.0
 """A flatten that ends without a result after this time has met its time limit, and is continued."""
 
 FILLING_FROM_SHARE = 0.8
-"""The used share of a pool from which it counts as filling."""
+"""The used share of a pool from which it counts as *filling*, that is, nearly full."""
 
 FILLING_UNTIL_SHARE = 0.75
 """The used share below which a filling pool no longer counts as filling."""
@@ -80,6 +86,7 @@ _SLOW_CHANGES = (requests.Flatten, requests.Remove)
 """The changes that take long on a large image."""
 
 _POOL_INACTIVE = "parts of its pool take no reads or writes. `ceph health detail` tells why"
+"""The message for an inspection that reports the pool's health, but no images and no error."""
 
 
 @dataclass(slots=True)
@@ -153,14 +160,21 @@ class StorageRunner:
     # -- calls from other parts of the core -------------------------------------------------------
 
     def ensure_volumes(self, instance: str, spec: PodSpec, now: float) -> str | None:
-        """Request the missing volumes. Return why the instance cannot start; None if it can."""
+        """Request the missing volumes. Return why the instance cannot start; None if it can.
+
+        1. Wait if outdated records may hide newer data in another storage. This also concerns an
+           instance with local volumes, whose data a move may have copied into Ceph.
+        2. After a loss of the records, wait until all storages were searched for its volumes.
+        3. After a failed attach, wait for an inspection, which shows whether the storage works.
+        4. Let `supply_volumes` keep, find or request each volume.
+        """
         if not self._storages_in_use:
             return None
-        doubt = why_newest_data_may_be_elsewhere(self._ledger, instance, spec)
-        if doubt or spec.replicated_volumes or self._records.of_pod(instance):
+        why_elsewhere = why_newest_data_may_be_elsewhere(self._ledger, instance, spec)
+        if why_elsewhere or spec.replicated_volumes or self._records.of_pod(instance):
             self.waiting_instances.add(instance)
-        if doubt:
-            return doubt
+        if why_elsewhere:
+            return why_elsewhere
         if not spec.replicated_volumes:
             return None
         if why := self._search.why_instance_waits(instance):
@@ -171,7 +185,8 @@ class StorageRunner:
         pod_before = self._ledger.pods.get(instance)
         why = supply_volumes(self._ledger, instance, spec, self._new_id, now)
         if why is None and self._ledger.pods.get(instance) is not pod_before:
-            # Other tasks may be due on that volume, so the caller must decide the start again.
+            # The instance has got an existing volume that the records lacked. First-time tasks must
+            # not run on its data, so the caller must decide again which tasks start.
             return "it continues with a volume that was found in its storage"
         return why
 
@@ -217,6 +232,7 @@ class StorageRunner:
         if pending is None:
             return
         request = pending.request
+        # A change has succeeded if its response has the new state of the image.
         if isinstance(request, requests.Inspect):
             self._on_inspection_ended(pending, event, now)
             self._records.forget_storages_except(self._storages_in_use | self._search.unsearched)
@@ -279,7 +295,8 @@ class StorageRunner:
         failed_changes = self._failed_changes.get(volume.id, ())
         change = next_change(self._ledger, volume, now, failed_changes)
         if isinstance(change, requests.Flatten) and not self._may_send(change):
-            # A flatten that must wait does not delay the retry of the failed changes.
+            # The failed changes were passed over for a flatten, which cannot be sent now. So choose
+            # again without passing them over.
             change = next_change(self._ledger, volume, now)
         if change is None:
             self._records.set_failure(volume.id, None)
@@ -289,7 +306,9 @@ class StorageRunner:
             return
         if not self._may_send(change):
             return
-        if change in failed_changes:  # All other changes were tried, so a new round begins.
+        # A failed change is chosen only when no untried one is left. Forget the failures then, so
+        # that each change gets its turn again.
+        if change in failed_changes:
             del self._failed_changes[volume.id]
         self._send(volume.storage, change, now)
 
@@ -351,6 +370,7 @@ class StorageRunner:
         """Handle the result of an inspection: pool and images, only the pool, or a failure."""
         storage = pending.storage
         state = event.state if isinstance(event.state, StorageState) else None
+        # The instances whose attach had failed before this inspection was sent need wait no longer.
         self._attach_failed_at = {
             instance: failed_at
             for instance, failed_at in self._attach_failed_at.items()
@@ -358,7 +378,8 @@ class StorageRunner:
         }
         is_unusable = state is None or state.images is None or is_pool_full(state.pool)
         if is_unusable and storage in self._storages_in_use:
-            # No agent could have attached a volume, so no agent is avoided for its failure.
+            # An agent that fails to attach a volume is avoided for a while. But here the storage is
+            # at fault, and no agent could have attached one. So stop avoiding those agents.
             self._records.unfit_agents.clear()
 
         observed = self._records.snapshot.storages.get(storage, ObservedStorage())
@@ -429,8 +450,12 @@ class StorageRunner:
         is_in_use = self._search.on_images_listed(storage)
         if is_in_use:
             self._storages_in_use.add(storage)
+        # `--rebuild`, which replaces lost records, stores the instance counts of that moment to
+        # judge the volumes that are found. They are not needed once all storages have answered.
         if not any(self._records.snapshot.why_unavailable(name) for name in self._storages_in_use):
             drop_rebuild_counts(self._ledger)
+        # If the records were lost during a restore, an operator must choose among the found
+        # volumes.
         for warning in hold_doubtful_volumes(self._ledger):
             self._outbox.log(warning, warning=True)
 
@@ -442,7 +467,8 @@ class StorageRunner:
         """Handle a successful change. `image` is the state of the image after the change."""
         volume_id = change.volume_id
         volume = self._records.volumes.get(volume_id)
-        # The response may be older than an inspection that has found the image missing.
+        # Remember the image's new state, unless an inspection has found the image missing. That
+        # inspection may be more recent than this response.
         if volume is None or not why_image_missing(self._records.snapshot, volume):
             self._remember_changed_image(storage, volume_id, image)
         if volume_id not in self._failed_changes:  # Otherwise another change still fails.
@@ -450,6 +476,7 @@ class StorageRunner:
         self._retry_at.pop(volume_id, None)
         if volume is None:
             return
+        # An image without a size no longer exists.
         if isinstance(change, requests.Remove) and image.size_mb is None:
             self._drop_destroyed_volume(storage, volume)
             return
@@ -551,6 +578,7 @@ def _bad_states_since(pool: PoolState, previous: ObservedStorage, now: float) ->
     )
     states = {
         "degraded": bool(pool.degraded or pool.unfound or pool.inconsistent),
+        # The pool's settings could lose an acknowledged write when one machine fails.
         "unfit": bool(why_unfit(pool)),
         "full": is_pool_full(pool),
         "filling": pool.used >= filling_share,

@@ -70,7 +70,9 @@ class LostVolumeSearch:
         for volume in found_volumes:
             pod = ledger.pods.get(volume.pod)
             if pod is not None and pod.replicated_volume_ids:
-                # The instance runs already, or an operator has chosen its volume.
+                # The instance runs already, or an operator has chosen its volume. So keep the
+                # volume that was just found as an ordinary retired one, which the instance never
+                # takes.
                 retire_found_volumes(ledger, volume.pod, volume.path)
         return bool(found_volumes)
 
@@ -112,6 +114,7 @@ class LostVolumeSearch:
         """Return whether the instance is rebuilt, and needs replicated volumes to start."""
         if not is_rebuilt(pod) or pod.reservation is not None:
             return False
+        # `position_if_wanted` is None if svc.yml no longer has the instance.
         is_wanted = self._ledger.position_if_wanted(pod.name) is not None
         return is_wanted and bool(self._ledger.service.pod(pod.type).replicated_volumes)
 

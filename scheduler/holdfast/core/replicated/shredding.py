@@ -3,9 +3,10 @@
 To *shred* a volume is to destroy all copies of its key, so that its data can never be read again.
 `core/volumes/shred.py` carries the command out, and calls these checks first.
 
-A clone has the same key as its original. So the key is gone only if the copies of all these volumes
-are destroyed, and none of these volumes may still be needed. A check that fails raises `Conflict`,
-which refuses the operator's command.
+A clone has the same key as its original. Each volume has its own copy of that key. So the key is
+gone only if the copies of the original and of all its clones are destroyed, and none of these
+volumes may still be needed. A check that fails raises `Conflict`, which refuses the operator's
+command.
 """
 
 from holdfast.core.errors import Conflict

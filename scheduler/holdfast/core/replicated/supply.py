@@ -15,6 +15,10 @@ The terms:
   its claim shows a use that the records lacked. It is *foreign* if it belongs to another
   installation, or if an operator has forgotten it.
 - An instance is *rebuilt* if `--rebuild` has made its record, which then names no volume.
+- A volume is `created` once its image exists, and `used` once a task may have written to it.
+- *First-time work* prepares empty volumes: the `create` hook of svc.yml, and one-time tasks.
+
+The last part of the file says whether an instance's volumes can be attached at present.
 """
 
 from collections.abc import Callable
@@ -86,7 +90,12 @@ def _supply_one(
     new_id: Callable[[], str],
     now: float,
 ) -> str | None:
-    """Give the instance a volume at one path. Return why that is impossible; None on success."""
+    """Give the instance a volume at one path. Return why that is impossible; None on success.
+
+    1. If the present volume cannot be created, and svc.yml was corrected since, withdraw it.
+    2. If a found volume has later data than the present one, continue with the found one.
+    3. If the instance has no volume at the path, request a new one.
+    """
     present = volume_at(ledger, instance, volume_spec.path)
     spec_to_request = volume_spec
     if present is not None:
@@ -127,7 +136,14 @@ def _existing_or_new_pod(ledger: Ledger, instance: str) -> Pod:
 
 
 def _why_volumes_uncertain(ledger: Ledger, instance: str, spec: PodSpec) -> str | None:
-    """Return why it is not certain which volumes have the instance's data; None if it is."""
+    """Return why it is not certain which volumes have the instance's data; None if it is.
+
+    1. A storage does not answer, so it may have a newer volume.
+    2. The newest volume was found, and a backup was being restored into it. It may be empty.
+    3. The instance names a volume that has no record.
+    4. The instance is rebuilt, and its volumes are missing or ambiguous.
+    5. The instance has returned to only some of the volumes that belong together.
+    """
     for volume_spec in spec.replicated_volumes:
         present = volume_at(ledger, instance, volume_spec.path)
         if why := ledger.replicas.why_unavailable(
@@ -178,7 +194,12 @@ def _describe_missing_record(replicas: Replicas, volume_id: str) -> str:
 
 
 def _why_rebuilt_instance_waits(ledger: Ledger, instance: str, spec: PodSpec) -> str | None:
-    """Return why an operator must choose the volumes of a rebuilt instance; None if not."""
+    """Return why an operator must choose the volumes of a rebuilt instance; None if not.
+
+    1. The records were lost during a restore or a replacement, or the last volume was forgotten.
+    2. The instance also has retired local volumes, which may have its newest data.
+    3. No volume was found for a path. A rebuilt instance existed before, so it must have had one.
+    """
     if why := why_undecided(ledger, instance):
         return f"{why}. {_start_empty_advice(instance)}"
 
@@ -208,8 +229,10 @@ def _why_rebuilt_instance_waits(ledger: Ledger, instance: str, spec: PodSpec) ->
 def _separated_volume(ledger: Ledger, pod: Pod, spec: PodSpec) -> ReplicatedVolume | None:
     """Return a volume that the instance lacks, but last used together with a volume that it has.
 
-    Retired volumes normally return together. But a volume that was forgotten, or that is held for
-    an operator's choice after a loss of the records, can stay retired when the others return.
+    Example: `db-0` had the volumes `data` and `log`, and an operator has brought back only `data`.
+    An empty `log` would not fit that data, so the old `log` is returned here. Retired volumes
+    normally return together. But a volume that was forgotten, or that is *held* for an operator's
+    choice after a loss of the records, can stay retired when the others return.
     """
     replicas = ledger.replicas
     all_volumes = ledger.replicated.of_pod(pod.name)
@@ -237,6 +260,7 @@ def _last_launch(replicas: Replicas, volume: ReplicatedVolume) -> tuple[int, str
     image = replicas.image_of(volume)
     if image is None or image.claim is None:
         return None
+    # `volumes forget` appends a mark to the name of the launch in the claim.
     return volume.epoch, image.claim.launch.removesuffix(FORGOTTEN)
 
 
@@ -268,12 +292,11 @@ def _continue_with(ledger: Ledger, found: ReplicatedVolume) -> None:
         for id_ in pod.replicated_volume_ids
         if id_ in volumes and volumes[id_].path != found.path
     ]
+    # A rebuilt record has no hook. It owes the `create` hook, unless the volume has data (below).
     hook = CREATE_HOOK if is_rebuilt(pod) else pod.pending_hook
     pod = replace(pod, replicated_volume_ids=(*other_ids, found.id), pending_hook=hook)
     if found.used:
-        pod = for_start_on_data(
-            ledger, pod
-        )  # First-time tasks and hooks must not run on existing data.
+        pod = for_start_on_data(ledger, pod)  # First-time work must not run on existing data.
     ledger.put_pod(pod, retire_reason=HAS_OLDER_DATA)
     ledger.replicated.put(replace(found, left=None))
 
@@ -305,11 +328,13 @@ def _request_volume(
 ) -> str | None:
     """Give the instance the record of a new volume. Return why it gets none; None on success."""
     pool = ledger.replicas.storages[volume_spec.storage].pool
+    # A pool is unfit if the failure of one machine could lose an acknowledged write.
     pool_flaws = why_unfit(pool) if pool is not None else ""
     if pool_flaws:
         return f"storage {volume_spec.storage} is refused, because {pool_flaws}"
     if ledger.framework_id is None:  # The claim must name the framework.
         return "its volume is created when the scheduler has subscribed to Mesos"
+    # Another installation has left a volume for this instance, so an operator must choose.
     if why := describe_foreign_choice(ledger.replicas, instance, volume_spec.path):
         return why
 
@@ -322,9 +347,7 @@ def _request_volume(
     volume = store_new_volume(ledger, instance, volume_spec, new_id(), now, source)
     pod = replace(pod, replicated_volume_ids=(*pod.replicated_volume_ids, volume.id))
     if source is not None:
-        pod = for_start_on_data(
-            ledger, pod
-        )  # First-time tasks and hooks must not run on cloned data.
+        pod = for_start_on_data(ledger, pod)  # First-time work must not run on cloned data.
     ledger.put_pod(pod)
     return None
 
@@ -362,6 +385,7 @@ def _clone_source(ledger: Ledger, pod: Pod, volume_spec: ReplicatedVolumeSpec) -
     """
     if volume_spec.clone is None or activities(ledger, pod.name, NEW_DATA_ACTIVITIES):
         return None
+    # Any retired volume at this path was an earlier one, unless its reason is REQUESTED_AGAIN.
     for volume in ledger.replicated.of_pod(pod.name):
         if volume.path != volume_spec.path or volume.foreign or volume.left is None:
             continue
@@ -382,11 +406,13 @@ def _corrected_spec(
     """
     replicas = ledger.replicas
     pod = ledger.pods[volume.pod]
+    # A clone of a named volume was requested by `volumes restore`, and not by svc.yml.
     is_snapshot_restore = volume.source is not None and bool(volume.source.volume_id)
     if volume.created or volume.foreign or is_snapshot_restore:
         return None
     if volume.id not in replicas.failures:
         return None
+    # A new request is pointless unless the storage that svc.yml names now can take it.
     storage = _storage_in_present_definition(ledger, pod, volume)
     pool = None if replicas.why_unavailable(storage) else replicas.storages[storage].pool
     if pool is None or why_unfit(pool):
@@ -508,7 +534,8 @@ def _older_volume_advice(replicas: Replicas, missing: ReplicatedVolume) -> str:
         if volume.pod == missing.pod and volume.path == missing.path
     ]
     for volume in sorted(same_place, key=lambda volume: -volume.epoch):
-        # Only a volume that was once found has a retirement that does not list the finished tasks.
+        # Consider only volumes that were once found. Any other retired volume has `done`, the list
+        # of the one-time tasks that its instance had finished on it.
         if volume.left is None or volume.left.done is not None:
             continue
         if volume.left.partial or volume.destroy or volume.foreign:
