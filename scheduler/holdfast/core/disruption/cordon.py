@@ -6,6 +6,8 @@ volumes there, and start again when the maintenance ends.
 
 No new instance is placed on a host that has a cordon, that is being *evacuated* (all instances move
 away), or that Mesos' maintenance schedule takes down soon.
+
+The module also has the message for an agent that an operator has deactivated in Mesos itself.
 """
 
 from collections.abc import Container
@@ -45,6 +47,7 @@ def start_maintenance(ledger: Ledger, hostname: str, now: float) -> str:
             " now; `holdfast pod status` shows the names of agents"
         )
     about_data = "The data stays there"
+    # `data_outlives_agent` means that the volumes are in a storage such as Ceph, not on the host.
     if all(ledger.pods[name].data_outlives_agent for name in names):
         about_data = "The data is in its storage, so with --move they run elsewhere meanwhile"
     return (

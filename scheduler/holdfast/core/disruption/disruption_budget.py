@@ -7,6 +7,10 @@ An instance counts as down while it does not serve. After a restart, it also cou
 has been ready for `min-ready-secs`, because a new version may crash some seconds after its start.
 Only *wanted* instances count, which are those that svc.yml still asks for.
 
+The mappings of down instances in this module have a bool for each name, which says whether the
+instance *serves*. It is True only during that wait after a restart. An instance that is missing
+from such a mapping is healthy, so `down.get(name, True)` means "serves".
+
 The *ledger* has the records of the service in memory.
 """
 
@@ -142,6 +146,12 @@ class DownInstances:
     def _record_down(
         self, name: str, pod: Pod, is_not_serving: bool, is_serviced: bool, now: float
     ) -> None:
+        """Record an instance that counts as down, and since when it does.
+
+        The time starts again in two cases: a planned absence is over, or the instance was serving
+        after a restart and is stopped once more.
+        """
+        # KEEPING_DOWN are the operations that keep an instance down, such as a pause or a backup.
         is_on_purpose = (
             is_serviced or pod.drained or bool(activities(self._ledger, name, KEEPING_DOWN))
         )
@@ -243,6 +253,8 @@ def _excess_of_type(
     if not serving_to_stop:
         return None
 
+    # Unready instances count only if one that is not unready stops. Overdue instances count only if
+    # one stops that is neither unready nor overdue.
     surely_down = {*down, *also_down}
     counted_unready: set[str] = set()
     if not unready.issuperset(serving_to_stop):

@@ -12,6 +12,9 @@ a growing delay.
 A stop can change the answer for the other instances. So usually only one request per pod type is
 open at a time, and a stop cancels all approvals for its type.
 
+A check gets the addresses of all instances as variables. Its URL may also point at a *peer*,
+another instance of the same pod type that serves, so that it does not ask the stopping instance.
+
 Nothing here is stored: a new scheduler asks again. Times are seconds since the epoch.
 """
 
@@ -190,7 +193,12 @@ class DisruptionChecks:
         then stop the tasks immediately, and call `on_stop`.
 
         A reason with an `until` time is a refusal. A reason without one means that the answer is
-        awaited. With `in_turn`, the request waits while another request of the pod type is open.
+        awaited. The first case that applies decides:
+
+        1. A request is open, or its approval or refusal still counts: return that state.
+        2. The stop is a pause, and another instance of the type is still stopping: wait.
+        3. `in_turn` is set, and another request of the pod type is open: wait in a queue.
+        4. Otherwise send a request.
         """
         disruption = Disruption(pod.name, action, tuple(tasks), reason)
         check = self._check_for(pod, disruption)
@@ -382,9 +390,10 @@ class DisruptionChecks:
     ) -> DisruptionCheck | None:
         """Return the check of `spec`, unless its URL names a port that the peer does not have yet.
 
-        The URL of a check may point at a port of a *peer*, another instance of the same type. If
-        only an update gives the peer that port, the new check would keep this very update from
-        beginning. In that case, return the check with which the peer was launched.
+        For example, an update adds the port `admin`, and a check whose URL names that port of the
+        peer. No peer has the port before its own restart, so the new check could never approve the
+        first restart. In that case, return the check with which the peer was launched, or None if
+        it had none.
         """
         check = spec.disruption_check
         if check is None or f"{PEER}_PORT_" not in check.url:
@@ -424,9 +433,11 @@ class DisruptionChecks:
         return WaitReason(f"its disruption check cannot run: {state.why_refused}", state.retry_at)
 
     def _other_stopping_instance(self, disruption: Disruption) -> str | None:
+        """Return another instance of the type whose tasks are being killed; None if none is."""
         ledger = self._ledger
         stopping = [pod for pod in ledger.pods.values() if pod.stopping and not self._serves(pod)]
-        # The former tasks of a replaced instance are in the record of its retired reservation.
+        # A replaced instance has left its reservation, which is then *retired*. Its former tasks
+        # may still be stopping, and are in the record of that reservation.
         for retired in ledger.retired.values():
             if retired.former_record.has_live_tasks:
                 stopping.append(retired.former_record)
@@ -475,7 +486,7 @@ class DisruptionChecks:
         """Return another instance of the type that serves; the instance itself if none does."""
         pod_type = disruption.pod_type
         for pod in self._ledger.pods.values():
-            if pod.type != pod_type or not pod.servers:
+            if pod.type != pod_type or not pod.servers:  # no servers: it has no launched task
                 continue
             if self._serves(pod) and pod.name != disruption.pod:
                 return pod.name

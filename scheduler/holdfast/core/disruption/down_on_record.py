@@ -1,9 +1,9 @@
 """Finds the pod instances that are down directly from the records, just after a scheduler's start.
 
 Usually `DownInstances` (in `disruption_budget.py`) keeps this information up to date. But a new
-scheduler processes its records in slices, and `DownInstances` is incomplete until all are done. The
-API must not show a failed instance as healthy meanwhile. So the *view*, the snapshot of a service
-that the API reads, gets the mapping of this module instead.
+scheduler processes only some records in each step, and `DownInstances` is incomplete until all are
+done. The API must not show a failed instance as healthy meanwhile. So the *view*, the snapshot of a
+service that the API reads, gets the mapping of this module instead.
 """
 
 from collections.abc import Iterator, Mapping
@@ -33,10 +33,8 @@ class DownOnRecord(Mapping[str, bool]):
     def _serves_by_name(self) -> Mapping[str, bool]:
         serves_by_name = {}
         for name, pod in self._pods.items():
-            if (
-                self._ledger.position_if_wanted(name) is None
-            ):  # svc.yml no longer asks for the instance
-                continue
+            if self._ledger.position_if_wanted(name) is None:
+                continue  # svc.yml no longer asks for the instance
             if is_down(self._ledger, pod):
                 serves_by_name[pod.name] = False
             elif is_recently_restarted(pod):

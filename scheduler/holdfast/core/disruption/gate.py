@@ -5,11 +5,15 @@ Updates, commands, backups, moves, maintenance and policies all pass a `StopRequ
 `stop_rules.py` defines and explains. This module implements the rules. They ensure three things:
 
 - The stop loses no data, and the instance would be able to start again.
-- Enough other instances keep serving (`max-unavailable`, and the service's disruption check).
+- Enough other instances keep serving. `max-unavailable` (the *budget*) limits how many may be down.
+  The service's *disruption check*, a URL or shell command in svc.yml, must also approve the stop.
 - The *leader*, the instance that accepts the service's writes, stops last, and first hands the lead
   to another instance (a *switchover*).
 
 Many rules do not apply to an instance that is down already, because its stop costs nothing.
+
+An instance that runs is *unreliable* if it is *unready* (it no longer passes its readiness check)
+or *overdue* (its executor has missed its regular report). It then counts against the budget, too.
 
 The *ledger* has the records of the service in memory. A *drill* is a failure that an operator
 causes on purpose, as a test. A *replicated* volume is an image in a storage such as Ceph.
@@ -111,7 +115,8 @@ class Gate:
         self._unreliable = UnreliableInstances(ledger, frozenset(), {})
         """The last result of `unreliable_instances`."""
         self._obstacle_cache: dict[tuple[str, int], _CachedObstacle] = {}
-        """By pod type, and by how many sets of unreliable instances count against the stop."""
+        """The cache of `_shared_obstacle`. The key is the pod type, and how many of the two sets of
+        unready and overdue instances count as down: 0, 1 or 2."""
         successors = Successors(ledger, self.down, self._unready_and_overdue)
         self.leaders = LeaderRules(ledger, switchovers, successors)
         """The rules on leaders, and the operator's command for a switchover."""
@@ -183,87 +188,90 @@ class Gate:
     # -- The rules. Each function returns why the stop is forbidden, or else None or "". -----------
 
     def _apply(self, rule: StopRule, request: StopRequest, now: float) -> WaitReason | str | None:
+        """Apply one rule. The comment in each case says what the rule demands."""
         ledger = self._ledger
         pod = request.pod
         next_launch = request.next_launch
+        # The version of svc.yml with which the instance starts after the stop.
         next_config_id = next_launch.config_id if next_launch else ledger.target_id
-        # The cases are tried one by one. So the rules of an update, which may ask about thousands
-        # of instances, come first.
+        # The order of the cases only affects speed. The rules of an update come first, because an
+        # update may ask about thousands of instances.
         match rule:
-            case StopRule.FILES:
+            case StopRule.FILES:  # the stop erases no files that are outside all volumes
                 return why_stop_erases(ledger, pod, request.tasks)
-            case StopRule.IMAGE:
+            case StopRule.IMAGE:  # the container image of the next launch is known to exist
                 why = why_image_may_fail(ledger, pod, next_config_id)
                 return why if why and not self.down.is_not_serving(pod.name) else None
             case StopRule.LAST | StopRule.ROLE | StopRule.HAND_OVER:
                 return self._apply_leader_rule(rule, request, now)
-            case StopRule.SECRETS:
+            case StopRule.SECRETS:  # the next launch has its secrets, certificates and keys
                 return self._why_secrets_missing(request)
-            case StopRule.STORAGE:
+            case StopRule.STORAGE:  # the replicated volumes work, and can be attached again
                 return self._why_storage_unfit(request)
-            case StopRule.ACTIVE:
+            case StopRule.ACTIVE:  # Mesos has not deactivated the agent
                 return (
                     why_agent_deactivated(pod, self.deactivated_agents)
                     if self._starts_again(pod)
                     else None
                 )
-            case StopRule.QUEUE:
+            case StopRule.QUEUE:  # the budget holds, by the cached count
                 return self._why_queued(request)
-            case StopRule.READY:
+            case StopRule.READY:  # the budget holds, if unreliable instances count as down
                 unreliable = self.unreliable_instances(now)
                 if pod.type not in unreliable.by_type:
                     return None
                 return self._why_budget_exceeded(request, unreliable)
-            case StopRule.RECONCILED:
+            case StopRule.RECONCILED:  # no failure is unknown for lack of a reconciliation
                 if self.is_reconciled or self.down.is_not_serving(pod.name):
                     return None
                 return "Mesos has not reported the state of the other instances yet"
-            case StopRule.WRITERS:
+            case StopRule.WRITERS:  # no other task may write to its Docker or CSI volumes
                 writers = possible_writers(ledger, pod.name, next_config_id)
                 return reason_to_wait_for_writers(ledger, pod.name, writers)
-            case StopRule.UPDATE:
+            case StopRule.UPDATE:  # the update has made no other instance fail
                 failure = (
                     None
                     if self.down.is_not_serving(pod.name)
                     else self.update_failure_of_other(pod.name)
                 )
                 return f"the update is paused: {failure}" if failure else None
-            case StopRule.ROOM:
+            case StopRule.ROOM:  # the agent has the additional resources for the next launch
                 if next_launch and request.action is StopAction.RESIZE:
                     return self._why_no_room(pod, next_launch.spec, now)
-                # This spec lacks a pending resize. A resize without room must block nothing else.
+                # Other stops use the sizes of svc.yml, without a requested resize of a volume. So a
+                # resize for which the agent has no room does not block them.
                 return self._why_no_room(pod, ledger.configs[next_config_id].pod(pod.type), now)
-            case StopRule.ACTIVITY:
+            case StopRule.ACTIVITY:  # no conflicting operation, such as a move, is under way
                 return self._why_activity_blocks(request, fails_to_start(ledger, pod, now))
-            case StopRule.CHECK:
+            case StopRule.CHECK:  # the disruption check approves
                 action = request.action.value
                 return self.disruption_checks.request_approval(
                     pod, action.kind, request.tasks, request.reason, now, in_turn=not action.urgent
                 )
-            case StopRule.ECHO:
+            case StopRule.ECHO:  # the master has just confirmed that no status update is missing
                 return None if self.freshness.is_confirmed_by_echo(now) else NO_ECHO
-            case StopRule.BUDGET:
+            case StopRule.BUDGET:  # the budget holds, by the current records
                 return self._why_drill_blocks(request) or self._why_budget_exceeded(request)
-            case StopRule.RECOVERY:
+            case StopRule.RECOVERY:  # recovery is not paused, and would start the instance again
                 return self._why_recovery_is_paused(pod.name) if self._starts_again(pod) else None
-            case StopRule.STOPPABLE:
+            case StopRule.STOPPABLE:  # no hanging write to a replicated volume blocks the stop
                 if not pod.has_live_tasks:
                     return None
                 return why_stop_would_hang(ledger.replicas, ledger.observed.evidence, pod)
-            case StopRule.SUPPORTED:
+            case StopRule.SUPPORTED:  # no update waits because an agent lacks a feature
                 return (
                     None if self.down.is_not_serving(pod.name) else self._why_unsupported(pod.type)
                 )
-            case StopRule.WAY_BACK:
+            case StopRule.WAY_BACK:  # dcos-commons or Marathon cannot get the instance back
                 return "its adoption is not finished" if may_be_given_back(pod) else None
-            case StopRule.UNLOCKED:
+            case StopRule.UNLOCKED:  # the instance is not down merely for lack of an encryption key
                 return why_locked_out(ledger.keys, pod)
-            case StopRule.REACHABLE:
+            case StopRule.REACHABLE:  # no unreachable task may write to its Docker or CSI volumes
                 writers = unreachable_writers(ledger, pod.name)
                 return blocked_start_message(ledger, pod.name, writers) if writers else None
-            case StopRule.GUARDRAILS:
+            case StopRule.GUARDRAILS:  # the site's policy allows a new agent and new volumes
                 return self._why_policy_forbids(request)
-            case StopRule.REPOSITORY:
+            case StopRule.REPOSITORY:  # the agent reaches the repository for the next backup task
                 if next_launch is None:
                     return None
                 return self._why_repository_unproven(pod, next_launch.tasks[0], now)
@@ -311,11 +319,11 @@ class Gate:
     def _why_policy_forbids(self, request: StopRequest) -> str | None:
         """Return why the operator's policy denies the instance another agent, or new volumes."""
         ledger = self._ledger
-        if (
-            ledger.position_if_wanted(request.pod.name) is None
-        ):  # svc.yml no longer asks for the instance
-            return None
+        if ledger.position_if_wanted(request.pod.name) is None:
+            return None  # svc.yml no longer asks for the instance
         spec = ledger.service.pod(request.pod.type)
+        # A *breach* is a violation of the policy. A failover keeps its volumes, and only needs a
+        # new agent.
         if request.action is StopAction.FAILOVER:
             return str(breach_on_every_agent(ledger.guardrails, spec) or "")
         return str(pod_volumes_breach(ledger, spec) or "")
@@ -323,12 +331,17 @@ class Gate:
     # -- Other operations and leaders -------------------------------------------------------------
 
     def _why_activity_blocks(self, request: StopRequest, instance_fails: bool = False) -> str:
-        """Return the operation under way that conflicts with the stop; "" if there is none."""
+        """Return the operation under way that conflicts with the stop; "" if there is none.
+
+        `instance_fails` means that the instance keeps crashing. A stop that repairs it then need
+        not wait for operations that could never end without the repair.
+        """
         pod = request.pod
         ignored = []
         if not self._must_serve_during_drill(pod):
             ignored.append(Activity.DRILL)
-        # A switchover is disturbed only if a serving instance loses tasks.
+        # A stop disturbs a switchover only if the service has a leader, and if the instance serves
+        # and loses tasks.
         if (
             not request.tasks
             or not self.leaders.current_roles.by_endpoint
@@ -342,13 +355,18 @@ class Gate:
 
     def _must_serve_during_drill(self, pod: Pod) -> bool:
         """Return whether the instance serves, and must stay because a drill disturbs another."""
-        if not self._ledger.announced:  # the usual case: no drill has announced itself
+        # A running drill registers itself in `ledger.announced`, which is usually empty.
+        if not self._ledger.announced:
             return False
         has_drill = bool(activities(self._ledger, pod.name, [Activity.DRILL]))
         return has_drill and not self.down.is_not_serving(pod.name)
 
     def _why_drill_blocks(self, request: StopRequest) -> str:
-        """During a drill, return the blocking operation, which explains more than the budget."""
+        """During a drill, return the operation that blocks the stop; otherwise "".
+
+        The rules for the budget call this first. A drill takes an instance down, and the drill is
+        then a better explanation for operators than the exhausted budget.
+        """
         if not self._must_serve_during_drill(request.pod):
             return ""
         return self._why_activity_blocks(request)
@@ -356,6 +374,12 @@ class Gate:
     def _apply_leader_rule(
         self, rule: StopRule, request: StopRequest, now: float
     ) -> WaitReason | str | None:
+        """Apply one of the three rules on leaders.
+
+        - LAST: the leader stops after the followers that stop for the same reason.
+        - ROLE: while the leader is unknown, the stop waits for a limited time.
+        - HAND_OVER: the leader first tries a switchover.
+        """
         leaders = self.leaders
         pod = request.pod
         if not leaders.current_roles.by_endpoint or self.down.is_not_serving(pod.name):
@@ -400,18 +424,26 @@ class Gate:
         """Apply `max-unavailable` by the current records, and perhaps count `unreliable` as down.
 
         An update asks this for thousands of instances. So for the stop of a single instance, there
-        are shortcuts that give the same result as the full computation.
+        are three shortcuts that give the same result as the full computation:
+
+        1. So few instances can be down that one more is certainly allowed.
+        2. The instance does not serve, so its stop costs nothing.
+        3. The instance is healthy. The answer is then the same for all healthy instances of its
+           type, and is cached.
         """
         ledger = self._ledger
         down = self.down
         pod = request.pod
+        # Unless the request says otherwise, the instances on agents in maintenance count as down.
         also_down = down.on_serviced_agents() if request.also_down is None else request.also_down
         stopping = request.stopping_together or (pod.name,)
+        # *Wanted* means that svc.yml still asks for the instance.
         is_single_and_wanted = (
             not request.stopping_together and ledger.position_if_wanted(pod.name) is not None
         )
 
-        # The names of the unready instances and then of the overdue ones, as far as they count.
+        # The unready instances, and then the overdue ones. A set counts as down only against the
+        # stop of a healthier instance. Otherwise two unready instances would block each other.
         unreliable_sets: tuple[frozenset[str], ...] = ()
         if unreliable and is_single_and_wanted:
             unreliable_sets = unreliable.sets_counting_against(pod.name)
@@ -420,10 +452,11 @@ class Gate:
 
         if is_single_and_wanted:
             counted_sets = (down.names, also_down, *unreliable_sets)
-            # Each changed record that `down` has not processed may be one more instance down.
+            # 1. Each changed record that `down` has not processed may be one more instance down.
             most_that_may_be_down = sum(map(len, counted_sets)) + down.pending_count
             if most_that_may_be_down < ledger.service.pod(pod.type).max_unavailable:
                 return ""
+            # 2. and 3. need `down` to be up to date.
             is_cache_current = not down.pending_count
             if is_cache_current and down.is_not_serving(pod.name):
                 return ""
@@ -472,7 +505,8 @@ def reason_to_wait_for_writers(
     """Return why the instance must wait for tasks that may still write to its external volumes.
 
     Return None if all `writers` are current tasks of the instance itself. An offer of the
-    instance's own agent may prove that those tasks have ended.
+    instance's own agent may then prove that those tasks have ended, so there is no need to wait
+    here.
     """
     if all(writer.is_current(name) for writer in writers):
         return None

@@ -3,7 +3,12 @@
 With an inverse offer, the master asks whether an agent may be taken down during a *window* of time
 (https://mesos.apache.org/documentation/latest/maintenance/). The operator of the cluster reads the
 answers and decides. Holdfast accepts if the *gate* (`gate.py`, which permits deliberate stops)
-allows all pod instances on that agent to stop, given the other accepted windows at that time.
+allows all pod instances on that agent to stop, given the other accepted windows at that time. The
+gate's rules include `max-unavailable`, and the service's *disruption check*: a URL or shell command
+in svc.yml that must approve each stop.
+
+The module does not read Mesos' schedule. It assumes that an agent is *listed* there for as long as
+inverse offers for that agent keep coming.
 
 No instance is moved because of an inverse offer, since its data would stay on the agent. An
 instance on an agent that goes down waits for the return of that agent.
@@ -25,10 +30,11 @@ from holdfast.core.records.maintenance import InverseOfferAnswer, MaintenanceWin
 from holdfast.mesos.messages import InverseOffer, Offer
 
 ACCEPTED_SECONDS = 60.0
-"""The filter after an acceptance. The master then asks again, so the answer follows the service."""
+"""The `refuse_seconds` of an acceptance. The master then asks again, so that the answer can change
+with the state of the service."""
 
 DECLINED_SECONDS = 30.0
-"""The filter after a refusal."""
+"""The `refuse_seconds` of a refusal."""
 
 WITHDRAWN_SECONDS = 150.0
 """An agent without an inverse offer for this long is assumed to be off Mesos' schedule.
@@ -41,8 +47,10 @@ class InverseOffers:
     """The open inverse offers of one service, and its answers.
 
     An accepted window that is over keeps counting while Mesos' schedule lists the agent, because
-    the machine may still be taken down. The record of a window is also kept while an instance on
-    its agent is down, because the timers of recovery begin at the end of the window.
+    the machine may still be taken down. `extended_if_over` returns such a window without an end.
+
+    The record of a window is also kept while an instance on its agent is down. The timeout for
+    replacing that instance counts from the end of the window, so recovery needs that time.
     """
 
     def __init__(self, ledger: Ledger, outbox: Outbox, gate: Gate) -> None:
@@ -139,6 +147,7 @@ class InverseOffers:
         window = self._ledger.windows.get(agent_id)
         if window is None:
             return
+        # A window that is in effect, or begins within minutes, ends now. A later one is dropped.
         if window.is_active_or_imminent(now):
             window = replace(window, end=now)
             self._ledger.put_window(window)
@@ -179,10 +188,15 @@ class InverseOffers:
     ) -> str | None:
         """Return why the agent must stay up; "" if it may go down; None if the answer must wait.
 
-        The answer waits for the service's disruption checks, and for the master's confirmation that
-        the scheduler has all status updates. The checks of all instances are asked together, so
-        that no approval expires while another is awaited. The answer also waits while a leader of
-        the service hands the lead over, which it does only when the window is about to begin.
+        The gate is asked about each instance on the agent. Its denial has one of three effects:
+
+        1. A rule on the service's leader: the answer waits, for example until the leader has handed
+           the lead to another instance. These rules apply only when the window is about to begin.
+        2. The disruption check (CHECK), or the master's confirmation that the scheduler has all
+           status updates (ECHO): the loop goes on, so that the checks of all instances run at the
+           same time, and no approval expires while another is awaited. Afterwards the answer is a
+           refusal if a check has refused, and otherwise waits.
+        3. Any other rule: the answer is a refusal.
         """
         agent_id = window.agent_id
         ledger = self._ledger
@@ -260,9 +274,8 @@ class InverseOffers:
             self._outbox.send(DeclineInverse((offer.id,), DECLINED_SECONDS))
         else:
             for name in names:
-                self._gate.disruption_checks.on_stop(
-                    name
-                )  # the approval of its disruption check is used up
+                # An approval of the disruption check is good for one stop only.
+                self._gate.disruption_checks.on_stop(name)
             self._outbox.send(AcceptInverse((offer.id,), ACCEPTED_SECONDS))
         if previous is None or (previous.window, previous.refusal) != (window, refusal):
             self._outbox.log(_describe_answer(answer, names, now))

@@ -49,6 +49,7 @@ def worst_loss(spec: PodSpec, serving_count: int) -> LossKind | None:
         return LossKind.LAST_INSTANCE
     min_copies = spec.min_serving_copies or 0
     majority = _majority_of(spec.count)
+    # A type that needs a majority of copies is treated like a type that needs a quorum.
     needs_majority = bool(spec.lost_majority) or min_copies >= majority
     if needs_majority and serving_count < majority:
         return LossKind.MAJORITY
@@ -94,9 +95,12 @@ class ServingInstances:
     ) -> None:
         """Take the state of the service.
 
-        `down` has the instances that count as down for `max-unavailable`. Its value is True for an
-        instance that has just restarted and serves already. The `unreliable` instances may serve
-        now, but are about to stop, are not ready, or have an executor that is silent.
+        `down` has the instances that count as down for `max-unavailable`. Its value says whether
+        the instance serves all the same, as it does just after a restart. So an instance serves if
+        it is missing from `down`, or has the value True.
+
+        The `unreliable` instances may serve now, but are about to stop, are not ready, or have an
+        executor that is silent.
         """
         self._service = service
         self._roles = roles
@@ -127,6 +131,11 @@ class ServingInstances:
         return outages
 
     def _outages_of_type(self, spec: PodSpec, stopping: list[str]) -> Iterator[Outage]:
+        """Yield the losses of one pod type.
+
+        The loss of the last instance or of the majority hides all others. A lack of copies and the
+        loss of leaders can occur together.
+        """
         reliable = self._reliable.get(spec.type, frozenset())
         remaining = len(reliable) - sum(name in reliable for name in stopping)
         loss = worst_loss(spec, remaining)

@@ -76,6 +76,7 @@ class OverdueReports:
         self._overdue = Map()
 
     def _inspect(self, name: str, now: float) -> None:
+        """Mark the instance as overdue, or else set the alarm for when it would become overdue."""
         pod = self._ledger.pods.get(name)
         silent_since = self._silent_since(pod) if pod is not None else inf
         overdue_at = silent_since + OVERDUE_SECONDS
@@ -100,6 +101,7 @@ class OverdueReports:
             for spec in task_specs
             if spec.name in running_by_name
         )
+        # EVIDENCE is the feature of the executors that send these regular reports.
         can_report = has_something_to_report and EVIDENCE in release_of(pod.executor).features
         if not can_report:
             return inf

@@ -4,8 +4,9 @@ Each `StopAction` is a purpose of a stop, such as an update or a command, and li
 in order. A caller describes the stop in a `StopRequest`. The *gate* (`gate.py`) applies the rules,
 and returns a `StopDenial` for the first rule that forbids the stop.
 
-The rules with side effects come last. So the service's disruption check is asked, and its leader is
-changed, only when nothing else forbids the stop.
+The rules with side effects come last. So the service's *disruption check* (a URL or shell command
+in svc.yml that must approve each stop) is asked, and its leader is changed, only when nothing else
+forbids the stop.
 
 A *replicated* volume is an image in a storage such as Ceph. An *external* volume belongs to a
 Docker or CSI driver. The *leader* is the instance that accepts the service's writes, and a
@@ -28,7 +29,7 @@ class StopRule(Enum):
     """A condition that must hold before an instance stops."""
 
     FILES = auto()
-    """The stop erases no files that exist only in the running tasks."""
+    """The stop erases no files that no volume keeps, such as data in the container's image."""
     REACHABLE = auto()
     """No unreachable task may still write to the instance's external volumes."""
     RECOVERY = auto()
@@ -38,17 +39,20 @@ class StopRule(Enum):
     IMAGE = auto()
     """The image of the next launch was checked in its registry, or has run before."""
     SUPPORTED = auto()
-    """No update of the pod type waits for an agent that lacks a feature."""
+    """No update of the pod type waits because an agent lacks a feature. A replaced instance would
+    start with that update, and might find no agent."""
     UNLOCKED = auto()
-    """A missing encryption key is not the reason why the instance is down."""
+    """The instance is not down merely because an encryption key is missing. Its data would then be
+    intact, and a replacement would give it up."""
     GUARDRAILS = auto()
-    """The operator's policy allows the instance a new agent, and new volumes."""
+    """The site's policy, which limits what services may use, allows a new agent and new volumes."""
     WAY_BACK = auto()
     """The instance is not in an adoption, in which its old scheduler may get it back."""
     STORAGE = auto()
     """The instance's replicated volumes accept writes, and can be attached again."""
     STOPPABLE = auto()
-    """The replicated volumes accept writes. Whether they can be attached does not matter."""
+    """The replicated volumes accept writes, so that the stop does not hang. Unlike STORAGE, this
+    does not ask whether they can be attached again."""
     ACTIVE = auto()
     """The agent is not deactivated in Mesos, so the instance would start there again."""
     BUDGET = auto()
@@ -57,8 +61,8 @@ class StopRule(Enum):
     """`max-unavailable` holds by the plans' cached count, which is cheap to read. A denial has only
     the limit, and the plans queue the instance until there is room."""
     READY = auto()
-    """`max-unavailable` also holds if the instances count as down that fail their readiness check
-    or have a silent executor."""
+    """`max-unavailable` still holds if two more kinds of instance count as down: those that fail
+    their readiness check, and those whose executor has missed its regular report."""
     RECONCILED = auto()
     """Mesos has reported the state of all instances. Before that, a failure may be unknown."""
     WRITERS = auto()
@@ -138,7 +142,10 @@ FORCE_SKIPS = frozenset(
 
 
 class RuleList:
-    """The value of a `StopAction`. Equal lists stay distinct, so no action becomes an alias."""
+    """The value of a `StopAction`: its rules, and how the disruption check is asked.
+
+    The class compares by identity. With equal values, Enum would merge two actions into one.
+    """
 
     def __init__(self, kind: DisruptionAction, *rules: StopRule, urgent: bool = False) -> None:
         self.kind = kind
@@ -177,7 +184,7 @@ class StopAction(Enum):
     BACKUP = RuleList(_RESTART, *PLANNED, StopRule.ROOM, StopRule.REPOSITORY, *GRACEFUL_END)
     """The instance stops so that a backup can read its data."""
     PENDING_RESTART = RuleList(_RESTART, StopRule.LAST, *PLANNED, StopRule.ROOM, *GRACEFUL_END)
-    """The instance restarts because of an `after-replace` rule."""
+    """The instance restarts to learn the address of a replaced instance (`after-replace`)."""
     RESIZE = RuleList(_RESTART, StopRule.LAST, *PLANNED, StopRule.ROOM, *GRACEFUL_END)
     """The instance restarts so that a volume gets another size."""
     RECOVERY = RuleList(_RESTART, StopRule.SECRETS)
@@ -337,7 +344,7 @@ class StopRequest:
     """The instances of the pod type that have yet to stop for the same reason. A leader waits for
     them."""
     activity: Activity | None = None
-    """The operation that asks, if that is not the one in `ACTIVITY_BY_ACTION`."""
+    """The row of `activity_table.py` for the rule ACTIVITY. None means `ACTIVITY_BY_ACTION`."""
 
 
 @dataclass(frozen=True, slots=True)

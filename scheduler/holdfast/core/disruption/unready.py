@@ -21,7 +21,8 @@ class UnreadyInstances:
     """The unready instances of a service.
 
     An instance is inspected only when its record or its evidence changes, and when the failure of a
-    check begins or ceases to count. A failure counts only after it has lasted for some time.
+    check begins or ceases to count. A failure counts only after it has lasted for some time
+    (`counts_from`), and until the check passes again (`ends`).
     """
 
     def __init__(self, ledger: Ledger) -> None:

@@ -6,7 +6,10 @@ second is under way: go on, wait, be refused, avoid the instance, or cancel the 
 a move calls `why_blocked` before it stops `db-0`, and gets "it is stopped for a backup".
 
 Most activities are recognized from the stored records, by a function in `activity_signs.py`. The
-others, such as a drill, have no such function, and call `announce` instead.
+others, such as a *drill* (a failure that is caused as a test), have no such function. Their code
+calls `announce` instead, which lists them in `ledger.announced`.
+
+The *asker* is the activity that wants to begin.
 
 The functions read the *ledger* (all records of a service in memory) or a *view* (an immutable
 snapshot of the service for the API).
@@ -60,7 +63,7 @@ def activities(
     pod = records.pods.get(name) or Pod(*type_and_index(name))
     under_way = []
     for activity in among:
-        sign = activity.value.sign
+        sign = activity.value.sign  # the function that recognizes the activity in the records
         if sign is not None:
             description = sign(records, pod)
         else:
@@ -107,7 +110,11 @@ def activities_causing(asker: Activity, *responses: ActivityResponse) -> tuple[A
 
 
 def may_overtake(asker: Activity, other: Activity) -> bool:
-    """Return whether `asker` is a repair that need not wait for `other` while an instance fails."""
+    """Return whether `asker` is a repair that need not wait for `other` while an instance fails.
+
+    For example, a one-off task may never end while its server crashes on a full volume. The resize
+    that repairs the instance must then not wait for that task.
+    """
     return asker.value.repairs and other.value.gives_way
 
 
@@ -126,8 +133,8 @@ def why_blocked(
     By default these are WAIT and REFUSE.
 
     The `ignored` activities do not count. `subject` is the word for the instance in the result.
-    `instance_fails` means that the activities of the instance may never end, so that a repair
-    overtakes them.
+    `instance_fails` means that the instance keeps crashing or does not get ready. The activities
+    that `asker` may then overtake do not count either.
     """
     blockers = (
         other
@@ -159,8 +166,8 @@ def why_cancelled(
 class ServiceWideBlockers:
     """The activities, on any instance, that block an operation on the entire service.
 
-    An automatic plan is such an operation. The results are cached, and only the instances whose
-    records have changed are inspected again.
+    A plan that a schedule starts is such an operation. The results are cached, and only the
+    instances whose records have changed are inspected again.
     """
 
     def __init__(self, ledger: Ledger, asker: Activity, ignored: Container[Activity] = ()) -> None:
@@ -191,7 +198,8 @@ class ServiceWideBlockers:
                 continue
             if instance_fails and may_overtake(self._asker, activity):
                 continue
-            # Prefer to name the instance whose turn it is to be decommissioned.
+            # Instances are removed (decommissioned) one at a time. If the next one is among the
+            # blockers, name that one. Otherwise take the first name.
             leaving = ledger.next_to_decommission()
             name = leaving.name if leaving and leaving.name in descriptions else min(descriptions)
             return OngoingActivity(activity, name, descriptions[name]).describe(name)

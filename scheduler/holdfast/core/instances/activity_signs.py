@@ -8,6 +8,10 @@ way, the sign returns a sentence for operators; otherwise it returns "". The cal
 placeholder `{it}` in the sentence by the name of the instance or by the word "it".
 
 The functions `any_...` answer for the entire service, without a loop over its instances.
+
+A *one-off* task is a task that ends by itself, such as a backup. Its `plan_run` names the execution
+of the plan that has launched it, such as `backup-daily/3`, and is "" for a deployment. To
+*decommission* an instance means to remove it for good.
 """
 
 from collections.abc import Container, Mapping, Sequence
@@ -72,8 +76,8 @@ def decommission(records: ActivityRecords, pod: Pod) -> str:
 def decommission_task(records: ActivityRecords, pod: Pod) -> str:
     """Recognize a live one-off task that the plan `decommission` of svc.yml has started."""
     for task in _live_one_off_tasks(records, pod):
-        # `run` names the plan that launched the task. It is cleared when the decommission is
-        # cancelled, because svc.yml asks for the instance again.
+        # If svc.yml asks for the instance again, the decommission is cancelled, and `plan_run` is
+        # cleared. The task may still run then, so "" counts, too.
         if task.plan_run not in (DECOMMISSION_PLAN, ""):
             continue
         if any(task.name in step for step in decommission_steps(records.service, pod)):
@@ -91,12 +95,13 @@ def restore(records: ActivityRecords, pod: Pod) -> str:
 
 def replace(records: ActivityRecords, pod: Pod) -> str:
     """Recognize an instance that starts anew with empty volumes, and is not complete yet."""
+    # An instance has a `predecessor` during a replacement, and also during a restore.
     return "{it} is being replaced" if pod.predecessor and not pod.restore_source else ""
 
 
 def backup(records: ActivityRecords, pod: Pod) -> str:
     """Recognize a running backup of the instance, or a running test restore."""
-    # The plan of a backup has the same name as its task.
+    # Each backup in svc.yml has two plans: one that makes the backup, and one for a test restore.
     for backup_plan, (_, backup_spec) in records.service.backups.items():
         for plan in (backup_plan, trial_plan(backup_spec.name)):
             results = records.results.get((plan, pod.name))
@@ -133,16 +138,14 @@ def preparation(records: ActivityRecords, pod: Pod) -> str:
 def manual_job(records: ActivityRecords, pod: Pod) -> str:
     """Recognize a live one-off task of a plan that only operators start.
 
-    Unlike the task of a backup or of an automatic plan, such a task need not survive an
-    interruption.
+    The task of a backup or of an automatic plan must be able to survive an interruption. Nothing
+    demands that of this task, so other operations have more reason to wait for it.
     """
     for task in _live_one_off_tasks(records, pod):
-        plan = task.plan_run.rpartition("/")[
-            0
-        ]  # `run` is the plan's name, a slash, and the run's id
+        plan = task.plan_run.rpartition("/")[0]
         launched_spec = records.configs[pod.launched_with].pod(pod.type)
         is_backup = launched_spec.task(task.name).backup
-        is_manual = plan and plan not in records.service.triggered
+        is_manual = plan and plan not in records.service.triggered  # no trigger starts the plan
         if is_manual and not is_backup and not task.paused:
             return f"{task.name} of {pod.name} must finish first, which plan {plan} has started"
     return ""
@@ -181,7 +184,7 @@ def move(records: ActivityRecords, pod: Pod) -> str:
 
 
 def move_stop(records: ActivityRecords, pod: Pod) -> str:
-    """Recognize an instance that its move has stopped, unless that move is an offline move."""
+    """Recognize an instance that its move has stopped, unless it was down before (`offline`)."""
     move_record = records.moves.get(pod.name)
     if move_record is None or move_record.phase is not MovePhase.STOPPED or move_record.offline:
         return ""
@@ -201,7 +204,7 @@ def update(records: ActivityRecords, pod: Pod) -> str:
 def switchover(records: ActivityRecords, pod: Pod) -> str:
     """Recognize a running hand-over of the lead between any instances of this pod type."""
     for record in records.switchovers:
-        if record.is_running and type_of(record.former) == pod.type:
+        if record.is_running and type_of(record.former) == pod.type:  # `former` is the old leader
             return f"a switchover is under way: {record.description}"
     return ""
 

@@ -8,11 +8,13 @@ of `Activity` is a row of the table. A row can have two parts:
 
 For example, BACKUP has `responds={REFUSE: "RESTORE REPLACE PAUSE", GO: REST}`. So a backup is
 refused while its instance is being restored, is being replaced or is paused. It goes on during all
-other activities that are listed above it. The rows below BACKUP define their own pairs with it.
-`build_table` expands the rows at import, and fails if a pair has no response.
+other activities that are listed above it (REST). For an activity that is listed below, the `REST`
+in that row's `others_respond` decides. So each row covers its pairs with all rows above it, in both
+directions. `build_table` expands the rows at import, and fails if a pair has no response.
 
 A repair never waits for an activity that needs the repair in order to end. So while an instance
 fails, an activity with `repairs` overtakes each activity with `gives_way`, whatever the table says.
+For example, RESIZE normally waits for a JOB, but not while the server crashes on a full volume.
 
 To add an operation, append a row to `Activity`; the other rows need no change. The operation's code
 uses `activity.py`: it calls `why_blocked` before it begins, and calls `announce` unless the row has
@@ -49,10 +51,11 @@ class ActivityResponse(Enum):
 GO, WAIT, REFUSE, AVOID, CANCEL = ActivityResponse
 
 REST = "*"
-"""Stands for all activities that are listed further up, except in pairs that some row names."""
+"""Stands for all activities that are listed above the row. It is only a default: if any row names
+a pair explicitly, that response wins."""
 
 GO_ON = {GO: REST}
-"""The default for `others_respond`: only the rows that name this activity react to it."""
+"""The usual `others_respond`: the rows above ignore this activity, unless they name it."""
 
 _AS_PLANNED_STOP = {WAIT: "MAINTENANCE MOVE_STOP SWITCHOVER DRILL", GO: REST}
 """The responses that several kinds of planned stops share."""
@@ -76,7 +79,7 @@ class ActivityRow:
     keeps_down: bool = False
     """Whether the instance counts as down on purpose during the activity."""
     new_data: bool = False
-    """Whether the instance has left its data for other data."""
+    """Whether the activity gives the instance new volumes, which do not have its former data."""
     cancellable: bool = False
     """Whether the activity's code calls `why_cancelled`, so that others may respond with CANCEL."""
     repairs: bool = False
@@ -90,7 +93,11 @@ class ActivityRow:
 
 
 class Activity(Enum):
-    """The rows of the table. If several activities block an operation, the first one is shown."""
+    """The rows of the table. If several activities block an operation, the first one is shown.
+
+    The first argument of a row is its title, and the second one its `sign`. A row that is
+    *announced* has no sign: its code reports by itself when it is under way.
+    """
 
     DECOMMISSION = ActivityRow(
         "decommission",
@@ -248,7 +255,7 @@ class Activity(Enum):
     URGENT_RENEWAL = ActivityRow(
         "urgent renewal", responds={WAIT: "STOP PAUSE UPDATE SWITCHOVER DRILL", GO: REST}
     )
-    """The renewal of a certificate that cannot wait for one-off tasks."""
+    """A renewal that is so urgent that, unlike RENEWAL, it does not wait for one-off tasks."""
     RESTART = ActivityRow(
         "`pod restart`", responds={REFUSE: "SWITCHOVER DRILL", GO: REST}, repairs=True
     )
@@ -370,7 +377,7 @@ KEEPING_DOWN = tuple(activity for activity in Activity if activity.value.keeps_d
 """The activities during which an instance is down on purpose."""
 
 NEW_DATA_ACTIVITIES = tuple(activity for activity in Activity if activity.value.new_data)
-"""The activities in which an instance has left its data for other data."""
+"""The activities that give an instance new volumes without its former data."""
 
 NEEDS_STEPS = tuple(
     activity.value.needs_steps for activity in Activity if activity.value.needs_steps

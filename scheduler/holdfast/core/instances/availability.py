@@ -1,12 +1,13 @@
 """Decides from the records whether a pod instance is down, has just restarted, or keeps failing.
 
 `max-unavailable` counts the instances for which `is_down` or `is_recently_restarted` is true. The
-functions on failures serve updates: an instance that cannot start with its old definition (its
+functions on failures are for updates: an instance that cannot start with its old definition (its
 version of svc.yml) should get the new definition instead of another try.
 
 The *ledger* has all records of the service in memory. An instance *serves* while its essential
 tasks run. A *vital* task is one that the instance needs in order to serve. A *replaced* instance
-has left its volumes, and starts anew with empty volumes or from a backup.
+has left its volumes, and starts anew with empty volumes or from a backup. Its record has a
+`predecessor` until that is complete.
 """
 
 from immutables import Map
@@ -33,13 +34,20 @@ the new definition to it."""
 def is_down(ledger: Ledger, pod: Pod) -> bool:
     """Return whether an instance that svc.yml asks for should serve by now, but does not.
 
-    An instance that waits for its very first launch is not down.
+    The first case that applies decides:
+
+    1. dcos-commons or Marathon still runs the instance: it is down unless its server runs.
+    2. It has no tasks: it is down, unless it waits for its very first launch.
+    3. All its tasks run, and it is not being replaced: it is not down.
+    4. It is being replaced, and its setup is incomplete: it is down.
+    5. Otherwise it is down unless all its essential servers run and are ready.
     """
-    if not is_ours(pod):  # dcos-commons or Marathon still runs it
+    if not is_ours(pod):
         return not (pod.servers and pod.servers[0].running)
     if not pod.tasks:
-        # The record forgets the installation when the plan is restarted or records are lost. The
-        # pending hook still shows it: only a first launch waits for the hook `create`.
+        # `was_installed` is lost when the deploy plan is restarted, or when records are lost. So
+        # the hook is tested, too. A *hook* is a command that runs before the tasks of a new
+        # instance, and only the very first launch has the hook `create` pending.
         return pod.was_installed or pod.pending_hook != CREATE_HOOK
     if pod.predecessor is None and all(task.running for task in pod.tasks):
         return False
@@ -102,9 +110,12 @@ def old_definition_deadline(ledger: Ledger, pod: Pod) -> float | None:
     The time may be in the future. The result is None if the instance is paused, or if no vital task
     is known to be down.
 
-    One failure may be an accident, so such a task gets `START_TIMEOUT_SECONDS` to become ready. A
-    task that has failed twice in a row gets no time. Nor does a task that was stopped on purpose,
-    except for a pause: it can as well start with the new definition.
+    Each vital task that is down has a deadline, and the earliest one counts:
+
+    - A task that has failed twice in a row gets no more time.
+    - A task that was stopped on purpose gets no time, as it can as well start with the new
+      definition.
+    - Any other task gets `START_TIMEOUT_SECONDS` to become ready. One failure may be an accident.
     """
     down_tasks = [task for task in pod.tasks if not (task.running or task.uncertain or task.paused)]
     if not down_tasks or pod.name in ledger.paused:
@@ -126,10 +137,10 @@ def old_definition_deadline(ledger: Ledger, pod: Pod) -> float | None:
 def has_ever_reached_goal(ledger: Ledger, pod_type: str, task: Task) -> bool:
     """Return whether the task has ever reached its goal with the definition that it has now.
 
+    A server reaches its goal when it becomes available, and a one-off task when it finishes.
     Another definition counts too, if it asks the same of this pod type.
     """
     is_equivalent = ledger.configs.comparison_with(pod_type, task.config_id)
-    # `reached` is the id of the definition with which the task last reached its goal.
     return task.goal_reached_under is not None and is_equivalent(task.goal_reached_under)
 
 

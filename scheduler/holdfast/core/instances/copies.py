@@ -58,19 +58,21 @@ def with_peer_copy_mark(ledger: Ledger, pod: Pod, cause: Cause) -> Cause:
     spec = next((spec for spec in ledger.service.pods if spec.type == pod.type), None)
     if spec is None or spec.min_serving_copies is None:
         return cause
-    if cause.code not in CODES_RELYING_ON_PEERS:  # only some reasons leave the data to the peers
+    # Only after a replacement or a decommission does the service rely on the peers for the data.
+    if cause.code not in CODES_RELYING_ON_PEERS:
         return cause
     serving_peers = 0
     for index in range(spec.count):
         peer = ledger.pods.get(f"{pod.type}-{index}")
         if index == pod.index or peer is None or not peer.tasks or not has_copy(peer):
             continue
+        # Only the tasks that some plan launches are needed for the peer to serve.
         planned = any_plan_tasks(ledger.service, peer.type, peer.index)
         if is_instance_serving(ledger.spec_of(peer), peer, planned):
             serving_peers += 1
     if why_may_be_only_copy(spec, serving_peers):
         return cause
-    return replace(cause, subject=PEERS_HAVE_COPY)
+    return replace(cause, subject=PEERS_HAVE_COPY)  # `subject` is the detail field of a cause
 
 
 def why_may_be_only_copy(spec: PodSpec, serving_peers: int) -> str | None:
@@ -82,6 +84,7 @@ def why_may_be_only_copy(spec: PodSpec, serving_peers: int) -> str | None:
     if required is None:
         return f"svc.yml does not say that other instances of {spec.type} have copies of this data"
     if serving_peers < required:
+        # `lost_majority` is set for a pod type that needs a quorum, such as etcd.
         warning = ". A replacement cannot join without a majority" if spec.lost_majority else ""
         return (
             f"{serving_peers} other instances of {spec.type} are ready, but {required} are needed"

@@ -122,6 +122,7 @@ def loss_by_replacement(
         )
     if reservation is None or not reservation.volumes:
         return None
+    # `confirmed` means that the volumes are known to exist on the agent.
     if not reservation.confirmed and never_started(pod):
         return None  # no task has written to the volumes
     if has_only_partial_restore(pod):
@@ -146,12 +147,13 @@ def postpone_replacement(ledger: Ledger, loss: DataLoss | None, now: float) -> s
     for the operator, or None if the replacement need not wait.
 
     Raise Conflict if waiting cannot make up for the confirmation: for replicated volumes, and for
-    an unreachable only copy that another host offers.
+    an only copy on an unreachable agent while another host (such as a clone of the machine) offers
+    the same volumes.
     """
     if loss is None:
         return None
     if loss.replicated or loss.duplicates:
-        refuse_unconfirmed_loss(loss, (), now)
+        refuse_unconfirmed_loss(loss, (), now)  # raises if the loss needs a confirmation
     if loss.away_since is None or not loss.needs_confirmation:
         return None
     replace_at = loss.away_since + AGENT_RETURN_SECONDS

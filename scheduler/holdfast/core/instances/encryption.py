@@ -9,6 +9,12 @@ Two rules protect the data. An instance is not stopped on purpose while a key fo
 missing. And no policy replaces an instance (starts it with empty volumes) that may be down only for
 lack of a key.
 
+The record of an encrypted volume has an `Encryption`. It is `new` until an executor has set the
+encryption up. Its `fault` is the code with which an executor has refused the last launch, or "".
+
+A disk may turn out not to support encryption. The last part of the module finds out whether the
+instance has never had data on that agent, and requests the keys for new volumes.
+
 The *ledger* has the records of the service in memory; `ledger.keys` says which keys are available.
 """
 
@@ -48,6 +54,8 @@ def encryption_state_of(volume: AnyVolume) -> EncryptionState:
     """Return the state of a volume, whether an instance uses that volume or has left it."""
     if volume.encryption is None:
         return EncryptionState.PLAIN
+    # `proven` is the time of the executor's confirmation. `vanished` is set if the directory is
+    # gone.
     is_proven = volume.encryption.proven is not None and volume.vanished is None
     return EncryptionState.ENCRYPTED if is_proven else EncryptionState.UNPROVEN
 
@@ -88,8 +96,9 @@ def volumes_to_unlock(
 
     Without a `spec`, yield all existing encrypted volumes.
 
-    A volume on the agent's disk is mounted even if `spec` no longer lists it, and so needs its key.
-    The exception is a volume that was removed from svc.yml before its encryption was set up.
+    A volume on the agent's disk stays mounted even if `spec` no longer lists it, and so needs its
+    key. The exception is a volume that was removed from svc.yml while it was still `new`: it has no
+    encrypted data to unlock.
     """
     for volume in volumes:
         encryption = volume.encryption
@@ -172,8 +181,11 @@ def why_secret_unproven(ledger: Ledger, spec: PodSpec) -> str:
 
     The text continues the phrase "it waits".
 
-    After `--rebuild` has reconstructed lost records, only executors can report which keys the
-    existing volumes have. Until one does, a new volume could get its key from a wrong value.
+    Each key has an *identifier*, a fingerprint by which the scheduler notices that the value of a
+    secret has changed. After `--rebuild` has reconstructed lost records, the identifiers are
+    unknown until an executor reports one. A new volume could then get its key from a wrong value.
+    So it waits while an instance that runs, or has failed to unlock, has a volume with the same
+    secret.
     """
     secrets = {wanted.secret for wanted in spec.encryptions.values() if wanted and wanted.secret}
     for secret in secrets:
@@ -229,10 +241,12 @@ def shredded_volumes(keys: Keys, volumes: Iterable[VolumeT]) -> list[VolumeT]:
 def reservation_for_launch(previous: Pod, reservation: Reservation, spec: PodSpec) -> Reservation:
     """Return the reservation to store for a launch of `spec`. `previous` is the record before it.
 
-    The result has `used` set if a task may have run on the reservation. It has `from_start` set on
-    each new encrypted volume that all launches on this reservation have needed. No task starts
-    before such a volume is set up, however the earlier launches have ended. So if the volume turns
-    out not to be encryptable, the instance has no data on this agent.
+    This sets two flags, which later show whether the instance may have data on its agent:
+
+    - `used` on the reservation, if a task may have run on it.
+    - `from_start` on each `new` encrypted volume that all launches on the reservation have needed.
+      The executor starts no task before it has set up such a volume. So if the setup keeps failing,
+      no task has ever run here. A volume that an update adds later does not get the flag.
     """
 
     def with_from_start(volume: Volume) -> Volume:
@@ -254,7 +268,8 @@ def reservation_for_launch(previous: Pod, reservation: Reservation, spec: PodSpe
 def unencryptable_volumes(pod: Pod) -> list[Volume]:
     """Return the volumes that the executor found empty, on a disk that does not support encryption.
 
-    Only the volumes count without which no task of the instance has ever started on this agent.
+    A volume counts only if each launch on this agent has needed it (`from_start`). No task of the
+    instance has then ever started here.
     """
     refused = []
     for volume in pod.local_volumes:

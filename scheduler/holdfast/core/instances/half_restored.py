@@ -6,7 +6,8 @@ volume, and reports the mark instead. So a half-restored volume is noticed even 
 records (the *ledger*) were lost or are outdated.
 
 Tasks can write to their volumes, so a mark cannot be trusted. If it is not safe to restore the
-backup that a mark names, the instance waits for an operator.
+backup that a mark names, the instance waits for an operator. Its record then names the placeholder
+`UNKNOWN_BACKUP` as the backup to restore, for which no restore is launched.
 """
 
 from dataclasses import replace
@@ -38,6 +39,7 @@ def restore_labels(ledger: Ledger, name: str) -> dict[str, str]:
     restored together with this instance. The labels survive a loss of the records.
     """
     pod = ledger.pods.get(name)
+    # `restore_source` is the backup that is being restored. Its `snapshot` is the backup's id.
     if pod is None or pod.restore_source is None or not pod.restore_source.snapshot:
         return {}
     labels = {RESTORE_LABEL: source_to_text(pod.restore_source, ledger.service.name, name)}
@@ -45,6 +47,7 @@ def restore_labels(ledger: Ledger, name: str) -> dict[str, str]:
     former = retired_before_restore(ledger.retired.values(), ledger.destroy_intents, name)
     if former is None:
         return labels
+    # Reservations that were retired by the same restore have the same `group`.
     group = [retired for retired in ledger.retired.values() if retired.group == former.group]
     if len(group) > MAX_LABELLED_INSTANCES:
         group = [former]
@@ -61,8 +64,12 @@ def restore_again(ledger: Ledger, name: str, mark: str, now: float) -> str | Non
     Return a line for the log, or None if nothing was changed. No running task is stopped because of
     a mark.
 
-    If the records say that a server has run on the volumes, they may have more data than a part of
-    the backup. Then the volumes are kept, and the backup goes into new volumes.
+    There are three outcomes:
+
+    1. The backup in the mark cannot be trusted: the instance waits for an operator.
+    2. The records say that a server has run on the volumes, so they may have more data than a part
+       of the backup: the volumes are kept, and the backup goes into new volumes.
+    3. Otherwise the restore begins again on the same volumes.
     """
     pod = ledger.pods[name]
     reservation = pod.reservation
@@ -76,17 +83,20 @@ def restore_again(ledger: Ledger, name: str, mark: str, now: float) -> str | Non
 
     spec = ledger.service.pod(pod.type)
     source = _backup_to_restore(ledger, pod, mark)
+    # A server is a task that does not end by itself. It reaches its goal by running.
     server_has_run = any(task.goal_reached_under and not spec.ends(task.name) for task in pod.tasks)
+    # An instance counts as being restored while its `predecessor` has a `source`.
     predecessor = pod.predecessor or Predecessor(reservation.ip, reservation.hostname)
     pod = replace(_with_tasks_reset(pod, spec), predecessor=replace(predecessor, source=source))
     ledger.put_pod(pod)
 
     finding = f"a volume of {name} is half restored"
-    if source == UNKNOWN_BACKUP:  # the placeholder for "no backup may be restored unasked"
+    if source == UNKNOWN_BACKUP:
         return f"{finding}. It waits for an operator: see `holdfast explain`"
     if server_has_run:
-        # With the placeholder as their source, the kept volumes do not count as a disposable part
-        # of that backup.
+        # `begin_restore` stores this record with the kept volumes. If it named the real backup, the
+        # volumes would look like a mere part of that backup, and operators would be advised to
+        # destroy them. So it names the placeholder.
         pod = replace(pod, predecessor=replace(predecessor, source=UNKNOWN_BACKUP))
         restore_message = begin_restore(ledger, pod, source, lambda: reservation.resource_id, now)
         return f"{finding}. {restore_message}"
@@ -108,13 +118,13 @@ def _with_tasks_reset(pod: Pod, spec: PodSpec) -> Pod:
                 last_failure=None,
             )
         tasks.append(task)
-    # Spared tasks count as done without a launch.
-    spared = {
+    # Some tasks count as done without a launch. The reset tasks must not.
+    counted_as_done = {
         name: config_id
         for name, config_id in pod.tasks_counted_as_done.items()
         if name not in reset_names
     }
-    return replace(pod, tasks=tuple(tasks), tasks_counted_as_done=spared)
+    return replace(pod, tasks=tuple(tasks), tasks_counted_as_done=counted_as_done)
 
 
 def _backup_to_restore(ledger: Ledger, pod: Pod, mark: str) -> BackupSource:
@@ -123,8 +133,9 @@ def _backup_to_restore(ledger: Ledger, pod: Pod, mark: str) -> BackupSource:
     source = source_from_text(mark, service.name, pod.name)
     if source is None or backup_task(source.backup) not in service.backups:
         return UNKNOWN_BACKUP
-    # A task must not get the data of another service by writing a mark. Only the scheduler writes
-    # the label of a volume, so that label must name the same service.
+    # `source.service` is set if the backup is of another service. A task must not get such data by
+    # forging a mark. Only the scheduler writes the label of a volume, so that label must name the
+    # same service as the mark.
     labelled_source = source_from_text(restore_label_of(pod), service.name, pod.name)
     if source.service and (labelled_source is None or labelled_source.service != source.service):
         return UNKNOWN_BACKUP

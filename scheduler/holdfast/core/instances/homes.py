@@ -31,6 +31,8 @@ def home_of(pod: Pod) -> HomeAddress | None:
     # On a container network, tasks have an address of their own. The latest launch counts.
     task_ips = [task.ip for task in sorted(pod.tasks, key=lambda task: task.launched_at) if task.ip]
     ip = task_ips[-1] if task_ips else reservation.ip
+    # `awaited` makes the instance wait a while for an offer of that agent, unless the agent is
+    # lost.
     return HomeAddress(reservation.hostname, ip, reservation.ports, awaited=not is_agent_lost)
 
 
@@ -61,7 +63,8 @@ def retired_before_restore(
     for retired in all_retired:
         if retired.pod != name or retired.reason.code is not CauseCode.FROM_BACKUP:
             continue
-        # `former` is the instance's record at the time. Skip the volumes of an unfinished restore.
+        # Skip the volumes that the instance has left in the middle of an earlier restore.
+        # `former_record` is the instance's record at the time when it left them.
         if (
             retired.former_record.restore_source is None
             and retired.former_record.address_before_restore is None
@@ -85,8 +88,8 @@ def replicated_before_restore(
     """
     volumes_by_retirement_time: dict[float, list[ReplicatedVolume]] = {}
     for volume in volumes:
-        retirement = volume.left
-        # An interim volume is one of an unfinished restore.
+        retirement = volume.left  # None while the volume is in use
+        # `interim` marks a volume that was left in the middle of a restore.
         if volume.pod != name or retirement is None or retirement.interim:
             continue
         if retirement.reason.code is CauseCode.FROM_BACKUP:

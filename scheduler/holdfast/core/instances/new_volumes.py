@@ -39,6 +39,7 @@ def new_volume_warnings(
     if spec is None:
         return
     defined_mb_by_path = {volume.path: volume.size_mb for volume in spec.all_volumes}
+    # Only the record of a move that is a conversion names a `storage`.
     is_conversion = copied and name in records.moves and bool(records.moves[name].storage)
     for volume in volumes_of(records, pod):
         if volume.path not in defined_mb_by_path:
@@ -60,6 +61,7 @@ def new_volume_warnings(
             )
 
         # The number of inodes of an encrypted replicated volume follows from its size.
+        # `data_outlives_agent` means that the pod type has replicated volumes.
         has_inode_limit = will_be_encrypted and spec.data_outlives_agent
         file_count = count_files(evidence, volume)
         max_files = new_mb * FILES_PER_MB
@@ -104,6 +106,7 @@ def store_inherited_sizes(ledger: Ledger, pod: Pod) -> None:
         path = volume_spec.path
         mb_without_inheritance = max(volume_spec.size_mb, ledger.requested_size(pod.name, path))
         if sizes[path] > mb_without_inheritance:
+            # The second argument is the time of the request, which an inherited size does not have.
             ledger.put_sizes({size_key(pod.name, path): SizeRequest(sizes[path], 0.0)})
 
 
@@ -119,7 +122,7 @@ def _inherits_size(volume: AnyVolume, spec: PodSpec) -> bool:
     """Return whether the volume that succeeds `volume` gets at least the same size.
 
     A replicated volume passes its size on if `spec` still asks for replicated volumes. A local
-    volume does if it is of a type that can grow. In a conversion, the caller ignores the result.
+    volume does if it can grow, which all but MOUNT disks can.
     """
     if volume.outlives_agent:
         return spec.data_outlives_agent

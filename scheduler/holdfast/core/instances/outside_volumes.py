@@ -31,10 +31,11 @@ def why_stop_erases(
 
 
 def _why_image_paths_are_lost(records: InstanceRecords, pod: Pod, tasks: Sequence[Task]) -> str:
-    """Return in which data paths of its image a running server has no volume; "" if in none.
+    """Return a warning if a running server keeps data in its container; otherwise "".
 
-    A pod that only runs its own commands and has no `mounts` may not use the paths of its image at
-    all. Its stop is not held up.
+    This concerns a pod that runs the image's own command, or has `mounts` in svc.yml
+    (`relies_on_image`). Any other pod may not use the data paths of its image at all. One-off
+    tasks, which end by themselves (`ends`), do not count either.
     """
     target_spec = next((spec for spec in records.service.pods if spec.type == pod.type), None)
     for task in tasks:
@@ -43,9 +44,10 @@ def _why_image_paths_are_lost(records: InstanceRecords, pod: Pod, tasks: Sequenc
         launched_spec = records.configs[task.config_id].pod(pod.type)
         if not relies_on_image(launched_spec) or launched_spec.ends(task.name):
             continue
+        # The current svc.yml may declare paths as `scratch`, which means that they may be erased.
         if paths := erased_by_stop(launched_spec, target_spec or launched_spec):
             why = f"a stop would ERASE the files of {pod.name} in {paths}, which no volume keeps"
-            return f"{why}. {rescue(pod.name)}"
+            return f"{why}. {rescue(pod.name)}"  # `rescue` says how to save the files
     return ""
 
 

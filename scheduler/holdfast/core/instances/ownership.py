@@ -59,11 +59,12 @@ def may_be_given_back(pod: Pod) -> bool:
 
     Such an instance must keep its volumes, so it is never moved or replaced automatically.
     """
-    return pod.adoption is not None
+    return pod.adoption is not None  # the instance has this record until the adoption is finished
 
 
 def has_adoption_started(records: StoredService) -> bool:
     """Return whether `adopt start` has begun an adoption that has not ended yet."""
+    # `source` is the URL of the old service, which `adopt start` sets.
     return records.adoption is not None and bool(records.adoption.source)
 
 

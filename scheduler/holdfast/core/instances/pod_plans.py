@@ -8,6 +8,9 @@ svc.yml may define two plans that the scheduler runs for one instance at a time:
 
 An instance gets the steps of the phases for its pod type. A *step* names the tasks that start
 together. A task with the goal RUNNING is a *server*; the other tasks are *one-off* tasks.
+
+An instance that is restored from a backup gets steps of its own, which no plan in svc.yml defines.
+The module also says when a step, or an entire replacement, is complete.
 """
 
 from collections.abc import Collection, Mapping
@@ -22,7 +25,7 @@ REPLACE_PLAN = "replace"
 """The name of the plan in svc.yml that sets up a replaced instance."""
 
 DECOMMISSION_PLAN = "decommission"
-"""The name of the plan in svc.yml that runs before a removal, and the `run` of its tasks."""
+"""The name of the plan in svc.yml that runs before a removal, and the `plan_run` of its tasks."""
 
 Steps = tuple[tuple[str, ...], ...]
 """The steps of one instance in their order, each as the names of its tasks."""
@@ -35,7 +38,7 @@ def replace_steps(service: ServiceSpec, pod: Pod | None) -> Steps:
     those of the deploy plan. The result is empty if the instance needs no special steps: it is not
     being replaced, it was never deployed, or the deploy plan starts all its tasks in one step.
     """
-    if pod is None or pod.predecessor is None:
+    if pod is None or pod.predecessor is None:  # only a replaced or restored instance has one
         return ()
     if pod.restore_source is not None:
         # A restore overrides all plans and commands: no server starts before its data is there.
@@ -87,6 +90,7 @@ def tasks_skipped_by_replace(
 
 def is_replacement_complete(service: ServiceSpec, pod: Pod) -> bool:
     """Return whether each task that sets up a replaced instance has reached its goal."""
+    # Without special steps, all tasks of the deploy plan count as one step.
     steps = replace_steps(service, pod) or (planned_tasks(service, pod.type, pod.index),)
     for step in steps:
         for name in step:
@@ -123,6 +127,11 @@ def status_of_tasks(
 
 
 def _task_status(goal: Goal, task: Task | None, run: str, now: float) -> PlanStatus:
+    """Return the status of one task of a step. `task` is None if it was never launched.
+
+    `task_recovery_status` rates a task by its state alone, and calls a running task COMPLETE. That
+    is right for a server. A one-off task must also have finished, and in the right `run`.
+    """
     if task is None or goal is Goal.RUNNING:
         return task_recovery_status(task, now)
     belongs_to_run = not run or task.plan_run == run

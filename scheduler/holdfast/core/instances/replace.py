@@ -11,6 +11,11 @@ and return the message for the operator. Other parts then kill and launch the ta
 No data is deleted here. The old volumes are *retired*: they are kept until an operator destroys
 them by name. A volume is *local* (on one agent) or *replicated* (an image in a storage such as
 Ceph). A *hook* is a command of svc.yml that must run before the tasks of a new instance start.
+
+While a replacement or a restore lasts, the instance's record has a `predecessor`: the address that
+the instance had before, and for a restore also the backup (`restore_source`).
+
+The last part of the module builds the messages that say where retired volumes are.
 """
 
 from collections.abc import Callable, Sequence
@@ -39,7 +44,7 @@ REPLACE_HOOK = "replace"
 """The hook that runs before the launch of an instance whose predecessor has run."""
 
 BY_COMMAND = Cause(CauseCode.OPERATOR_COMMAND, "ordered by an operator")
-"""The reason that a disruption check gets when an operator's command is about to stop tasks."""
+"""The reason for a stop by an operator's command, as the service's `disruption-check` gets it."""
 
 REPLACED_BY_OPERATOR = Cause(CauseCode.OPERATOR_REPLACE, "replaced by the operator")
 """The reason that is stored with the volumes that `pod replace` retires."""
@@ -65,7 +70,8 @@ def require_pod(ledger: Ledger, name: str) -> Pod:
 def restart_pod(ledger: Ledger, name: str, reason: Cause = RESTARTED_BY_OPERATOR) -> str:
     """Mark the tasks of an instance to be killed, and started again on the same volumes.
 
-    This also settles a pending restart, and cancels a postponed replacement.
+    This also settles a restart that was scheduled for later (`pending_restart`), and cancels a
+    replacement that was postponed (`replace_at`).
     """
     pod = require_pod(ledger, name)
     if not pod.tasks:
@@ -75,8 +81,9 @@ def restart_pod(ledger: Ledger, name: str, reason: Cause = RESTARTED_BY_OPERATOR
         replace(marked_for_restart(task, reason), stop_cause=reason) for task in pod.tasks
     )
     if pod.restore_source == UNKNOWN_BACKUP:
-        # The instance waits because a volume has the mark of an unfinished restore. The operator
-        # may have removed that mark, so the executor checks again.
+        # This placeholder means that the instance waits, because an executor has found the mark of
+        # an unfinished restore on a volume. The operator may have removed that mark. So end the
+        # wait, and let the next executor check again.
         pod = replace(pod, predecessor=None)
     ledger.put_pod(replace(pod, tasks=tasks, pending_restart=None, replace_at=None))
     return _restart_message(ledger, pod)
@@ -100,8 +107,8 @@ def marked_for_restart(task: Task, reason: Cause) -> Task:
 
     A task on an unreachable agent may come back with that agent, and is killed then.
     """
-    stopping = task.stop_cause if task.dead else reason
-    return replace(task, stop_cause=stopping, failure_count=0, backoff_ends_at=0.0)
+    stop_cause = task.stop_cause if task.dead else reason
+    return replace(task, stop_cause=stop_cause, failure_count=0, backoff_ends_at=0.0)
 
 
 # -- Replacement ----------------------------------------------------------------------------------
@@ -123,18 +130,24 @@ def replace_pod(
     wants_replicated = any(
         spec.type == pod.type and spec.replicated_volumes for spec in ledger.service.pods
     )
+    # An instance without a reservation and without volumes normally has nothing to replace. The
+    # exception is an instance that should have replicated volumes, and is not already about to get
+    # new ones (it has no pending hook).
     if not pod.holds_anything and (pod.pending_hook or not wants_replicated):
         raise Conflict(f"{name} has no reservation yet; there is nothing to replace")
     if pod.predecessor is not None and pod.predecessor.home is not None:
-        # During a restore, the instance prefers its former agent. A replacement ends that.
+        # During a restore, the instance prefers its former agent, its *home*. A replacement ends
+        # that preference.
         home = replace(pod.predecessor.home, preferred=False)
         pod = replace(pod, predecessor=replace(pod.predecessor, home=home))
-    if pod.restore_source is not None and pod.restore_source.snapshot:
+    if pod.restore_source is not None and pod.restore_source.snapshot:  # the id of a known backup
         return begin_restore(ledger, pod, pod.restore_source, new_id, now)
 
     # The warnings compare the new volumes with the present ones, so they come before any change.
     warnings = new_volumes.warnings_suffix(ledger, name)
+    # The retired volumes get a note if other instances have a copy of their data right now.
     reason = with_peer_copy_mark(ledger, pod, reason)
+    # During an adoption from dcos-commons or Marathon, this settles who keeps the retired volumes.
     former = replace(with_final_owner(pod), replace_at=None)
     retired = Retired(new_id(), former, reason, now)
     if pod.reservation is not None:
@@ -151,7 +164,7 @@ def replace_pod(
 
 def _empty_successor(ledger: Ledger, pod: Pod) -> Pod:
     """Return the record with which a replaced instance starts: no reservation and no tasks."""
-    replaced = predecessor_after(pod)
+    predecessor = predecessor_after(pod)
     finished_tasks = {**pod.tasks_counted_as_done, **ledger.configs.finished_tasks(pod)}
     return Pod(
         pod.type,
@@ -159,8 +172,9 @@ def _empty_successor(ledger: Ledger, pod: Pod) -> Pod:
         pending_hook=pod.pending_hook or REPLACE_HOOK,
         # Without a predecessor the instance counts as not deployed. Then only the deploy plan
         # decides on the order of its tasks.
-        deployed_config_id=pod.deployed_config_id if replaced else None,
-        predecessor=replace(replaced, source=None) if replaced else None,
+        deployed_config_id=pod.deployed_config_id if predecessor else None,
+        predecessor=replace(predecessor, source=None) if predecessor else None,
+        # The finished one-off tasks that the plan `replace` of svc.yml omits do not run again.
         tasks_counted_as_done=tasks_skipped_by_replace(ledger.service, pod, finished_tasks),
     )
 
@@ -182,8 +196,9 @@ def has_served(pod: Pod) -> bool:
     if any(task.goal_reached_under for task in pod.tasks):
         return True
     if pod.predecessor is not None:
-        return False
-    # The restart of a plan clears `reached`. A task that was started again has been up before.
+        return False  # a replacement whose new tasks have not come up yet
+    # `holdfast plan restart` clears `goal_reached_under`, and marks the task with RESTART_RUN. Only
+    # a restarted task waits for `min-ready-secs`. Both show that the task has been up before.
     return any(
         task.plan_run == RESTART_RUN or task.min_ready_since is not None for task in pod.tasks
     )
@@ -243,6 +258,8 @@ def describe_restore(ledger: Ledger, name: str, source: BackupSource) -> str:
     to_time = f" to {source.time}" if source.time else ""
     text = f"{name} is being restored{to_time} from backup {source.snapshot}"
     volume = replicated_before_restore(ledger.replicated.of_pod(name), name)
+    # `left` describes the retirement of a replicated volume. `left.together` has the ids of all
+    # volumes that the instance has left at that time.
     if volume is not None and volume.left is not None:
         return f"{text}. {_kept_in_storage(name, volume.left.together, ledger.replicas)}"
     retired = retired_before_restore(ledger.retired.values(), ledger.destroy_intents, name)
@@ -258,9 +275,12 @@ def describe_restore(ledger: Ledger, name: str, source: BackupSource) -> str:
 def describe_kept_volumes(ledger: Ledger, former: Pod, reason: Cause) -> str:
     """Return where the volumes are that an instance has left, and what operators can do with them.
 
-    Return "" if the instance has left no volumes.
+    Return "" if the instance has left no volumes. The instance can normally return to local
+    volumes. The text says otherwise if they belong to an old scheduler, are from an unfinished
+    restore, or were left by a move.
     """
-    # After a move or a failover, the instance still uses its replicated volumes.
+    # A move or a failover changes the agent, but the instance keeps its replicated volumes. For any
+    # other reason it has left them.
     if former.replicated_volume_ids and reason.code not in (CauseCode.MOVED, CauseCode.FAILED_OVER):
         return describe_kept_replicated(former, ledger.replicas)
     volume_ids = [volume.id for volume in former.local_volumes]

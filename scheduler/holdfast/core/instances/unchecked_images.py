@@ -23,8 +23,10 @@ def why_image_may_fail(ledger: Ledger, pod: Pod, config_id: str) -> str | None:
     """Return why the instance must not stop for a launch of that definition; None if it may."""
     definition = ledger.configs[config_id]
     spec = next((spec for spec in definition.pods if spec.type == pod.type), None)
+    # `spec.pin` has the result of the check in the registry.
     if spec is None or spec.image is None or spec.pin != UNCHECKED:
         return None
+    # `is_ours` is False while dcos-commons or Marathon still runs the instance.
     if pod.tasks and is_ours(pod) and ledger.spec_of(pod).image_reference == spec.image:
         return None  # the instance was launched with the same image
     if ledger.guardrails.policy.images.exempts(spec.image):
@@ -59,7 +61,7 @@ def _specs_that_ran(records: StoredService) -> Iterator[PodSpec]:
     # Alike instances are grouped into kinds. One sample of each kind saves a loop over thousands.
     kinds = records.kinds if isinstance(records, Ledger) else PodKinds(records.pods)
     for pod in kinds.one_of_each_kind():
-        # `reached` is the id of the definition with which a task last reached its goal.
+        # A task has reached its goal when it has become available, or has finished.
         for config_id in {task.goal_reached_under for task in pod.tasks}:
             if config_id is not None and config_id in configs:
                 yield from (spec for spec in configs[config_id].pods if spec.type == pod.type)

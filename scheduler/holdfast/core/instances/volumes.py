@@ -54,7 +54,8 @@ def find_in_use(ledger: Ledger, volume_id: str) -> tuple[str, AnyVolume] | None:
         local_volumes = ledger.pods[name].local_volumes
         return name, next(volume for volume in local_volumes if volume.id == volume_id)
     replicated = ledger.replicated.volumes.get(volume_id)
-    if replicated is None or replicated.left is not None:  # unknown, or retired
+    # `left` has the details of the volume's retirement, and is None while the volume is in use.
+    if replicated is None or replicated.left is not None:
         return None
     return replicated.pod, replicated
 
@@ -103,6 +104,7 @@ def retired_volumes(records: StoredService) -> Iterator[RetiredVolume]:
             yield RetiredVolume(retired.pod, local, retired.reason, was_used, is_to_destroy)
     replicated = records.replicas.volumes.values()
     for volume in sorted(replicated, key=lambda volume: (volume.pod, volume.id)):
+        # A `foreign` volume belongs to another installation of Holdfast.
         if volume.left is not None and not volume.foreign:
             yield RetiredVolume(volume.pod, volume, volume.left.reason, volume.used, volume.destroy)
 
@@ -125,14 +127,16 @@ class DataDeparture(NamedTuple):
 def data_departures(records: StoredService, now: float = 0.0) -> Iterator[DataDeparture]:
     """Yield the departures that the records of retired reservations and volumes still show.
 
-    A replicated volume that was retired just now has no time yet. Its departure is dated `now`.
+    The first loop covers local volumes, and the second one replicated volumes. A replicated volume
+    that was retired in this step of the core has no time yet. Its departure is dated `now`.
     """
     for retired in records.retired.values():
-        former = retired.former_record
+        former = retired.former_record  # the instance's record when it left the reservation
         # A move takes the data along. Replicated volumes are covered by the second loop.
         if retired.reason.code in MOVE_CODES or former.replicated_volume_ids:
             continue
         volume_ids = former.volume_ids
+        # The volumes of an unfinished restore have no data to return to.
         was_being_restored = former.restore_source is not None
         kept_id = volume_ids[0] if volume_ids and not was_being_restored else ""
         was_used = bool(volume_ids and retired.tasks)
@@ -141,6 +145,8 @@ def data_departures(records: StoredService, now: float = 0.0) -> Iterator[DataDe
         retirement = volume.left
         if retirement is None or volume.foreign:
             continue
+        # `partial` marks a volume that was still being filled, and `destroy` one that is to be
+        # destroyed.
         keeps_data = volume.used and not retirement.partial and not volume.destroy
         kept_id = volume_id if keeps_data else ""
         left_at = retirement.at or now

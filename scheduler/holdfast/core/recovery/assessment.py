@@ -15,6 +15,11 @@ when many agents were lost at once. A *survey* computes such shared facts from a
 
 So with many failures a decision can be some seconds old. Before a decision is carried out, the
 caller must get it from `fresh_decision`.
+
+Two kinds of instance get a decision although their tasks show no failure. A *stranded* instance has
+replicated volumes, and its agent is lost without a status update saying so. An instance with a
+*writer* cannot start, because an unreachable task may still write to its external volumes (of a
+Docker or CSI driver).
 """
 
 from collections.abc import Collection, Mapping
@@ -64,7 +69,8 @@ from holdfast.service.model import PodSpec
 FEW_FAILURES = 20
 """Up to this many failures, each change causes a survey.
 
-With more failures, a survey is due after (failures / this number) changes.
+With more failures, a survey is due after (failures / this number) changes. For example, with 200
+failures every tenth change causes a survey.
 """
 
 SURVEY_SECONDS = 10.0
@@ -93,8 +99,8 @@ class _SurveyTriggers(NamedTuple):
     duplicates: Mapping[str, str]
     """The instances whose volumes another host offers."""
     returned_agents: Mapping[str, str] | None
-    """The instances whose agent is back with another id. None while only changed instances are
-    decided."""
+    """The new agent id of each instance whose agent is back with another id. It is None, and so
+    causes no survey, while there are many failures and only the changed instances are decided."""
 
 
 class RecoveryAssessment:
@@ -126,7 +132,8 @@ class RecoveryAssessment:
         self.delayed_replacements: set[str] = set()
         """The instances that an operator wants replaced at a later time, unless they come back."""
         self.yields_to_starts = False
-        """Whether plans have starts to decide, so that a step should review fewer decisions."""
+        """Whether instances wait to be started. A step then reviews fewer decisions, which leaves
+        it more time for these starts."""
 
         # Kept up to date with each changed record.
         self._changes = ledger.changes.follow()
@@ -143,9 +150,9 @@ class RecoveryAssessment:
 
         # Set by a survey.
         self._stranded: Mapping[str, InstanceFailure] = {}
-        """The `stranded` of the triggers."""
+        """The stranded instances, each with its failure."""
         self._storage_usable_since: Mapping[str, float] = {}
-        """The `storage_usable_since` of the triggers."""
+        """For each failed instance with replicated volumes, since when the storage answers."""
         self._writers: Mapping[str, str] = {}
         """The instances that cannot start, because an unreachable task may still write to their
         external volumes. The values explain that, and say what an operator can do."""
@@ -232,19 +239,18 @@ class RecoveryAssessment:
         return [name for name in instances if name in self._failures or name in self.decisions]
 
     def _classify(self, instance: str) -> None:
-        """Put the instance into exactly those collections that fit its record."""
+        """Add the instance to, or remove it from, the four collections that follow the records."""
         ledger = self._ledger
         pod = ledger.pods.get(instance)
-        if (
-            pod is None or ledger.position_if_wanted(instance) is None
-        ):  # no record, or no longer in svc.yml
+        # The instance has no record, or svc.yml no longer asks for it.
+        if pod is None or ledger.position_if_wanted(instance) is None:
             self.delayed_replacements.discard(instance)
             self._failures.pop(instance, None)
             self._being_replaced.get(type_of(instance), set()).discard(instance)
             self._with_data.get(type_of(instance), set()).discard(instance)
             return
 
-        if pod.replace_at is not None:
+        if pod.replace_at is not None:  # the time for which an operator has requested a replacement
             self.delayed_replacements.add(instance)
         else:
             self.delayed_replacements.discard(instance)
@@ -257,9 +263,8 @@ class RecoveryAssessment:
         else:
             self._failures.pop(instance, None)
 
-        if activities(
-            ledger, instance, NEW_DATA_ACTIVITIES
-        ):  # a replacement or a restore is under way
+        # NEW_DATA_ACTIVITIES are a replacement and a restore.
+        if activities(ledger, instance, NEW_DATA_ACTIVITIES):
             self._being_replaced.setdefault(pod.type, set()).add(instance)
         else:
             self._being_replaced.get(pod.type, set()).discard(instance)
@@ -272,11 +277,14 @@ class RecoveryAssessment:
     # -- surveys ----------------------------------------------------------------------------------
 
     def _survey_triggers(self, decides_everything: bool, now: float) -> _SurveyTriggers:
+        """Return the present values of the inputs whose change causes a survey."""
         ledger = self._ledger
         stranded: dict[str, InstanceFailure] = {}
         storage_usable_since: dict[str, float] = {}
         if self._has_replicated_volumes:
             stranded = dict(stranded_instances(ledger, self._unreachable, self._failures))
+            # A storage is a Ceph cluster. For simplicity, the latest time of any storage counts for
+            # all instances.
             storages = ledger.replicas.storages.values()
             usable_since = max((storage.since for storage in storages), default=0.0)
             failed = (*self._failures, *stranded)
@@ -302,6 +310,7 @@ class RecoveryAssessment:
     def _needs_survey(
         self, triggers: _SurveyTriggers, decides_everything: bool, now: float
     ) -> bool:
+        """Return whether a trigger has changed, or enough changed records have accumulated."""
         if triggers != self._triggers_at_survey:
             return True
         if not self._changes_since_survey:
@@ -343,7 +352,8 @@ class RecoveryAssessment:
     ) -> tuple[object, ...]:
         """Return the facts on which many decisions depend. The result is only compared."""
         ledger = self._ledger
-        # Decisions quote the size of a disaster. They are renewed when the size doubles or halves.
+        # The text of a decision says how large the disaster is. That number changes often. So only
+        # its order of magnitude is compared, and the texts are renewed when it doubles or halves.
         disaster_size = len(failures).bit_length() if self.disaster else None
         has_enough_copies = [
             why_may_be_only_copy(spec, self._count_serving(spec)) is None
@@ -372,6 +382,7 @@ class RecoveryAssessment:
         instance_count = sum(spec.count for spec in ledger.service.pods)
         self.disaster = describe_disaster(ledger.service.disaster, failures, instance_count)
         history = ledger.replacement_history
+        # `history.disaster` is the stored time at which the present disaster began, or None.
         if self.disaster and history.disaster is None:
             ledger.put_replacement_history(
                 ReplacementHistory(history.replacements, disaster=now, ended=history.ended)
@@ -442,8 +453,8 @@ class RecoveryAssessment:
         pod = self._ledger.pods.get(instance)
         previous = self.decisions.get(instance)
         since = previous.since if previous else now
-        # `holdfast recover` proposes to replace an UNREACHABLE instance. An instance that has a
-        # reservation needs no replacement.
+        # The cause decides what `holdfast recover` proposes: a replacement for UNREACHABLE, and
+        # nothing for BLOCKED. An instance with a reservation has an agent, and needs no new one.
         has_reservation = pod is not None and pod.reservation is not None
         cause = FailureCause.BLOCKED if has_reservation else FailureCause.UNREACHABLE
         return RecoveryDecision(
@@ -489,7 +500,8 @@ class RecoveryAssessment:
     def _count_serving(self, spec: PodSpec) -> int:
         """Return how many instances of the pod type are up and have a copy of the data.
 
-        If a quick lower bound already satisfies `min-serving-copies`, that bound is returned.
+        Callers only need to know whether the count reaches `min-serving-copies` of svc.yml. So if a
+        quick lower bound already does, that bound is returned.
         """
         with_data = self._with_data.get(spec.type, set())
         down = self._gate.down.by_type.get(spec.type, ())

@@ -10,7 +10,13 @@ There are four choices:
 - *Ask* the operator, if an automatic replacement or failover is not safe.
 
 A replacement gives up data. So a policy replaces nothing during a *disaster* (many agents were lost
-at once), while too many other instances are down, or if the instance may have the only copy.
+at once), while too many other instances are down, or if the instance may have the only copy. Three
+rarer situations also prevent it:
+
+- A *writer*: an unreachable task may still write to the instance's external volumes (of a Docker or
+  CSI driver). A second task must not start on these volumes, so this also prevents a failover.
+- A *duplicate*: another host offers the instance's volumes, so the data may be usable there.
+- A lost majority: a service such as etcd cannot add a new member without a quorum.
 
 The functions are pure. `assessment.py` calls `decide_recovery`, and `policy.py` carries out a
 decision at its deadline. Times are seconds since the epoch.
@@ -146,14 +152,22 @@ def needs_operator(decision: RecoveryDecision, spec: PodSpec) -> bool:
 
 
 def decide_recovery(instance: str, spec: PodSpec, inputs: RecoveryInputs) -> RecoveryDecision:
-    """Return the decision about a failed instance. `spec` is its present pod type."""
+    """Return the decision about a failed instance. `spec` is its present pod type.
+
+    1. An instance with replicated volumes and without a writer waits or fails over.
+    2. An unreachable instance is not replaced if the other instances have lost their majority.
+    3. An instance with replicated volumes and a writer needs an operator.
+    4. Any other instance follows the replacement policy, unless a duplicate forbids a replacement.
+    """
     failure = inputs.failures[instance]
     is_replicated = instance in inputs.replicated
     has_writer = instance in inputs.writers
+    # 1. A failover keeps the data, so the rules for replacements do not apply.
     if is_replicated and not has_writer:
         return _decide_with_replicas(instance, spec, inputs)
 
     cause = failure.cause
+    # 2. With a replacement policy, the operator expects an action, and so is asked.
     if cause is FailureCause.UNREACHABLE and not has_writer:
         quorum_spec = inputs.members.get(spec.type, spec)
         why_cannot_join = why_replacement_cannot_join(
@@ -166,16 +180,18 @@ def decide_recovery(instance: str, spec: PodSpec, inputs: RecoveryInputs) -> Rec
                 instance, choice, reason, failure.since, cause=cause, can_join=False
             )
 
-    if is_replicated:  # A writer prevents the failover, and no policy gives it empty volumes.
+    if is_replicated:
+        # 3. The writer prevents a failover, and no policy replaces replicated volumes.
         decision = RecoveryDecision(
             instance, RecoveryChoice.ASK, inputs.writers[instance], failure.since
         )
     else:
+        # 4. The usual case.
         decision = _decide_without_replicas(instance, spec, inputs)
     if decision.choice is RecoveryChoice.REPLACE and instance in inputs.duplicates:
         decision = _decide_with_duplicate(instance, inputs)
     if cause is FailureCause.DOWN and has_writer:
-        cause = FailureCause.BLOCKED
+        cause = FailureCause.BLOCKED  # the agent is reachable, and only the writer is in the way
     return replace(decision, cause=cause, keeps_data=is_replicated)
 
 
@@ -184,8 +200,9 @@ def why_replacement_cannot_join(
 ) -> str | None:
     """Return why a replacement cannot join the instances of the pod type; None if it can.
 
-    This concerns only a pod type with `lost-majority` in svc.yml, such as etcd. That key has the
-    advice for the operator. `failures` and `replacing` are as in `RecoveryInputs`.
+    This concerns only a pod type that needs a quorum, such as etcd. svc.yml marks such a type with
+    `lost-majority`, a text that advises the operator what to do once the quorum is lost for good.
+    `failures` and `replacing` are as in `RecoveryInputs`.
     """
     if not spec.lost_majority:
         return None
@@ -199,7 +216,8 @@ def why_replacement_cannot_join(
     if not lost_count:
         return None
     loss = worst_loss(spec, spec.count - lost_count)
-    if loss in (None, LossKind.COPIES):  # the remaining instances are still a majority
+    # COPIES is the mild loss: fewer than `min-serving-copies` remain, but they are a majority.
+    if loss in (None, LossKind.COPIES):
         return None
     return (
         f"{lost_count} of {spec.count} instances of {spec.type} are lost, drained or still empty,"
@@ -212,7 +230,15 @@ def why_replacement_cannot_join(
 
 
 def _decide_with_replicas(instance: str, spec: PodSpec, inputs: RecoveryInputs) -> RecoveryDecision:
-    """Decide about an instance whose data is not on its agent, so that a failover loses nothing."""
+    """Decide about an instance whose data is not on its agent, so that a failover loses nothing.
+
+    The first case that applies wins:
+
+    1. The agent is marked as gone: fail over immediately.
+    2. Recovery is paused, or svc.yml has no `failover` policy: wait.
+    3. There is a disaster: wait if the agent is reachable, and otherwise ask the operator.
+    4. Otherwise fail over after the policy's timeout.
+    """
     failure = inputs.failures[instance]
     cause = failure.cause
     policy = spec.failover
@@ -241,7 +267,9 @@ def _decide_with_replicas(instance: str, spec: PodSpec, inputs: RecoveryInputs) 
     since = failure.since
     timeout = policy.after
     if cause is FailureCause.DOWN:
-        # The agent is reachable. The instance may only wait for its storage, or for the next offer.
+        # The agent is reachable, so the instance may be down only because the storage did not
+        # answer, or because no offer has come yet. So count from the time since which the storage
+        # answers, and leave time for an offer.
         since = max(since, inputs.replicated[instance])
         timeout = max(timeout, OFFER_SECONDS)
     reason = f"{state}; it will have been down for {timeout} s"
@@ -256,7 +284,15 @@ def _decide_with_replicas(instance: str, spec: PodSpec, inputs: RecoveryInputs) 
 def _decide_without_replicas(
     instance: str, spec: PodSpec, inputs: RecoveryInputs
 ) -> RecoveryDecision:
-    """Decide between waiting, replacing and asking. The first rule that applies wins."""
+    """Decide between waiting, replacing and asking. The first case that applies wins:
+
+    1. The agent is marked as gone: replace immediately.
+    2. The agent is drained, or in planned maintenance (SERVICED): wait.
+    3. There is a writer: ask the operator.
+    4. Recovery is paused, or svc.yml has no replacement policy: wait.
+    5. The other instances, or the risk to the data, forbid a replacement: wait or ask.
+    6. Otherwise replace after the policy's timeout.
+    """
     failure = inputs.failures[instance]
     since = failure.since
     if failure.cause is FailureCause.MARKED_GONE:
@@ -275,6 +311,7 @@ def _decide_without_replicas(
     if instance in inputs.writers:
         reason = f"{state}; {inputs.writers[instance]}"
         return RecoveryDecision(instance, RecoveryChoice.ASK, reason, since)
+    # Without a policy, a pause changes nothing for an instance on an unreachable agent.
     if instance in inputs.paused and (policy is not None or is_agent_reachable):
         return RecoveryDecision(
             instance, RecoveryChoice.WAIT, f"{state}. Its recovery is paused", since
@@ -311,8 +348,9 @@ def _objection_by_other_instances(
         )
         return RecoveryDecision(instance, RecoveryChoice.ASK, reason, since)
 
-    # The limit applies although this instance is down already: a timer must not replace the members
-    # of a lost quorum.
+    # `max-unavailable` applies although this instance is down already. If more instances are down,
+    # the service may have lost its quorum, and replacing them one by one could lose all data. If
+    # one of the others is down on purpose, it will return, so the instance just waits.
     limit = spec.max_unavailable
     down = inputs.down.get(spec.type, ())
     if exceeds_limit(limit, down, (instance,)):
@@ -342,7 +380,11 @@ def _is_unplanned(failure: InstanceFailure | None) -> bool:
 def _objection_by_data(
     instance: str, spec: PodSpec, inputs: RecoveryInputs, state: str
 ) -> RecoveryDecision | None:
-    """Return the decision if an automatic replacement might lose data; otherwise None."""
+    """Return the decision if an automatic replacement might lose data; otherwise None.
+
+    That is so if too few other instances have a copy. It is also so after the records were rebuilt,
+    because the scheduler then no longer knows if an operator had paused the instance's recovery.
+    """
     if not spec.volumes:
         return None
     why_only_copy = why_may_be_only_copy(spec, inputs.serving.get(spec.type, 0))
@@ -377,7 +419,7 @@ def _scheduled_replacement(
         timeout_text = f"{timeout_text}, not counting the maintenance of its agent"
     # Each limit is an earliest time and its explanation. The latest of these times is the deadline.
     limits = [(failure.since + policy.timeout, timeout_text)]
-    if history.ended is not None:
+    if history.ended is not None:  # the time at which the last disaster ended
         limits.append((history.ended + policy.delay, "a disaster has just ended"))
     if replacement_times:
         limits.append((replacement_times[-1] + policy.delay, "another instance was just replaced"))

@@ -39,7 +39,7 @@ class FailoverCountdown:
         self._inspections = inspections
         """Asks agents which features they support, and remembers their answers."""
         self.needs: Collection[str] = ()
-        """One key for each upcoming failover. The core revives offers when a key is new."""
+        """A description of each upcoming failover. The core sends a REVIVE when one is new."""
         self.keeps_offers = False
         """Whether a failover is so close that the core must neither use nor decline any offer."""
 
@@ -71,6 +71,8 @@ class FailoverCountdown:
         self.needs = [f"the failover of {instance}" for instance in due_soon]
         self.keeps_offers = any(seconds_left[name] <= KEEP_OFFERS_SECONDS for name in due_soon)
 
+        # An instance whose agent is not available (any cause but DOWN) is likely to fail over, even
+        # if it has no deadline yet. So the agents are inspected for it, too.
         without_agent = [
             decision.pod for decision in decisions if decision.cause is not FailureCause.DOWN
         ]
@@ -83,7 +85,7 @@ class FailoverCountdown:
         """Have each offering agent asked whether it supports what these instances need."""
         if not instances:
             return
-        agent_pools = list(group_into_pools(offers).values())
+        agent_pools = list(group_into_pools(offers).values())  # the offers, grouped by agent
         for pod_type in sorted({type_of(instance) for instance in instances}):
             for pool in agent_pools:
                 # Only the side effect matters: an agent with unknown features will be asked.

@@ -32,9 +32,11 @@ LOST_STATES = frozenset(
 """The task states in which Mesos has lost the agent or the executor, and not only the task."""
 
 _VOLUMES_OFFERED_AGAIN = (CauseCode.BACK_AS_ANOTHER, CauseCode.VACANT)
-"""The codes of a task that the scheduler itself has set to lost, because an offer has its volumes.
+"""The message codes of a task that the scheduler itself has marked as lost.
 
-The data of such a task is within reach, and the instance starts again on that agent.
+It does so when an offer has the task's volumes, which proves that the task no longer runs. For
+example, the agent has come back with another id. Such a task does not count as lost here, because
+its data is within reach, and the instance starts again on that agent.
 """
 
 
@@ -86,12 +88,14 @@ def failure_of(pod: Pod, spec: PodSpec) -> InstanceFailure | None:
         return None
     last_state_change = max((task.since for task in pod.tasks), default=0.0)
     gone_tasks = [task for task in pod.tasks if task.state is TaskState.GONE_BY_OPERATOR]
+    # The tasks whose state comes from Mesos, and not from the scheduler's own conclusion.
     unexplained = [task for task in pod.tasks if task.message.code not in _VOLUMES_OFFERED_AGAIN]
 
     if gone_tasks:
         cause = FailureCause.MARKED_GONE
         since = min(task.since for task in gone_tasks)
     elif any(task.uncertain for task in unexplained) and not pod.drained:
+        # `uncertain` is TASK_UNREACHABLE, TASK_LOST or TASK_UNKNOWN.
         cause = FailureCause.UNREACHABLE
         since = last_state_change
     else:
@@ -108,7 +112,9 @@ def failure_of(pod: Pod, spec: PodSpec) -> InstanceFailure | None:
 
 
 def _tasks_that_should_run(pod: Pod, spec: PodSpec) -> list[Task]:
-    """Return the tasks whose absence is a failure of the instance. These tasks are left out:
+    """Return the tasks whose absence is a failure of the instance.
+
+    These tasks are left out:
 
     - a task that a plan or an operator has stopped on purpose;
     - a ONCE or FINISH task that has reached its goal;
@@ -141,8 +147,8 @@ def window_states(
 ) -> frozenset[tuple[MaintenanceWindow, bool, bool]]:
     """Return each window with whether it is in effect, and whether it is over.
 
-    While this value stays the same, `adjusted_for_maintenance` adjusts each failure in the same
-    way.
+    Callers only compare the result with an earlier one. While it stays the same, the passing of
+    time does not change the result of `adjusted_for_maintenance`.
     """
     return frozenset(
         (window, window.is_active_or_imminent(now), window.is_over(now)) for window in windows

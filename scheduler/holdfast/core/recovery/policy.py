@@ -10,8 +10,10 @@ while no scheduler was subscribed. So a policy replaces nothing until all of thi
 
 - Mesos has reported the instance's tasks since the scheduler subscribed.
 - The agents have had a minute to make offers, or the policy's timeout if that is shorter.
-- The *gate*, which has the rules for stopping an instance on purpose, agrees.
-- The master has just confirmed that the scheduler has received all its status updates.
+- The *gate*, which has the rules for stopping an instance on purpose, agrees. One rule asks the
+  service's own *disruption check*, a URL or shell command in svc.yml.
+- The master has just confirmed that the scheduler has received all its status updates. It does so
+  by answering the reconciliation of a made-up task (an *echo*).
 
 An agent that an operator has marked as gone needs no timeout. But if the instance was already
 stopped, Mesos reports the gone agent only in a reconciliation. The scheduler reconciles when Mesos
@@ -153,13 +155,13 @@ class RecoveryPolicy:
             is_due = pod.replace_at is not None and now >= max(pod.replace_at, first_offers_due)
             if not is_due or any(awaits_answer(task.id) for task in pod.tasks):
                 continue
+            # If another host offers the instance's volumes, its data may be usable there.
             if instance in self._duplicates.advice_by_instance():
                 text = f"its ordered replacement waits {WAITS_FOR_DUPLICATE}"
                 self._obstacles[instance] = WaitReason(text)
             elif self._may_stop(StopAction.DELAYED_REPLACE, instance, BY_COMMAND, now):
-                self._gate.disruption_checks.on_stop(
-                    instance
-                )  # the approval of its disruption check is used up
+                # An approval of the disruption check is good for one stop only.
+                self._gate.disruption_checks.on_stop(instance)
                 self._outbox.log(replace_pod(self._ledger, instance, self._new_id, now))
                 replaced.append(instance)
         return replaced
@@ -189,11 +191,18 @@ class RecoveryPolicy:
         return None
 
     def _earliest_time(self, decision: RecoveryDecision, subscribed_at: float) -> float:
-        """Return the decision's deadline, delayed if the first offers could change the decision."""
+        """Return when the decision may be carried out: at its deadline, or after the first offers.
+
+        1. The agent is marked as gone: normally at the deadline.
+        2. A failover from an agent that is not available: at the deadline.
+        3. Otherwise the first offers after the subscription may still let the instance restart
+           where its data is. So the agents get time to make them.
+        """
         deadline = decision.deadline or 0.0
         if decision.cause is FailureCause.MARKED_GONE:
-            # If the replacement was due before this subscription, another host that offers the
-            # volumes may have delayed it. Only the first offers show such a host again.
+            # A replacement that was due before this subscription may have been held back, because
+            # another host offered the instance's volumes. That fact is not stored, so wait for the
+            # first offers, which would show that host again.
             was_due_earlier = decision.choice is RecoveryChoice.REPLACE and deadline < subscribed_at
             return subscribed_at + FIRST_OFFERS_SECONDS if was_due_earlier else deadline
         if decision.choice is RecoveryChoice.FAILOVER and decision.cause is not FailureCause.DOWN:
@@ -210,7 +219,8 @@ class RecoveryPolicy:
         """Return whether Mesos has answered for the instance's tasks, or is not going to answer."""
         pod = self._ledger.pods[decision.pod]
         if pod.has_live_tasks:
-            # The instance counts as failed only because the master is silent about its agent.
+            # The records show live tasks. So the instance counts as failed only because the master
+            # does not answer for its agent. A recent offer proves that the master itself works.
             deadline = decision.deadline or 0.0
             return self._unreachable.last_offer_at >= deadline - RECENT_OFFER_SECONDS
         return not any(awaits_answer(task.id) for task in pod.tasks)
@@ -233,9 +243,8 @@ class RecoveryPolicy:
         """Change the records so that the instance starts on another agent, and log that."""
         ledger = self._ledger
         instance = decision.pod
-        self._gate.disruption_checks.on_stop(
-            instance
-        )  # the approval of its disruption check is used up
+        # An approval of the disruption check is good for one stop only.
+        self._gate.disruption_checks.on_stop(instance)
         if decision.choice is RecoveryChoice.FAILOVER:
             text = fail_over(ledger, instance, decision.reason, self._new_id, now)
             self._outbox.log(f"{text}: {decision.reason}")
@@ -245,9 +254,8 @@ class RecoveryPolicy:
         else:
             cause = replace(BY_POLICY, text=f"{BY_POLICY}: {decision.reason}")
             text = replace_pod(ledger, instance, self._new_id, now, cause)
-            ledger.put_replacement_history(
-                ledger.replacement_history.with_replacement(now)
-            )  # for the policy's rate limits
+            # The policy's rate limits count the stored times of replacements.
+            ledger.put_replacement_history(ledger.replacement_history.with_replacement(now))
         self._outbox.log(f"{text}. {decision.reason}")
 
     def _replace_on_gone_agent(self, decision: RecoveryDecision, now: float) -> str:

@@ -57,8 +57,13 @@ def carry_out_proposal(
 def _carry_out_command(
     ledger: Ledger, command: ProposedCommand, new_id: Callable[[], str], now: float
 ) -> str:
-    """Carry out one command, and return its part of the reply."""
+    """Carry out one command, and return its part of the reply.
+
+    The command resumes the recovery plan, starts an instance on another agent with its replicated
+    volumes (a *failover*), grows a volume, or replaces an instance with EMPTY volumes.
+    """
     if command.verb == CONTINUE_PLAN:
+        # An operator may have paused the entire plan (`interrupted`), or single `phases` of it.
         overrides = ledger.plan_overrides.get(RECOVERY, PlanOverrides(RECOVERY))
         ledger.put_plan_overrides(replace(overrides, interrupted=False, phases=frozenset()))
         return f"{RECOVERY} was resumed"

@@ -28,16 +28,15 @@ def stranded_instances(
     `task_failures` are the failures that the states of the tasks show, by instance.
     """
     for agent_id, lost_since in sorted(agents.unreachable_since.items()):
-        # If offers have arrived since, the master works, and its silence is about this agent.
+        # `silent_ids` are the agents for whose tasks the master does not answer. If offers have
+        # arrived since, the master itself works, so the fault is with the agent.
         is_agent_silent = agent_id in agents.silent_ids and agents.last_offer_at >= lost_since
         for instance in ledger.index.instances_on_agent(agent_id):
             pod = ledger.pods[instance]
             if not pod.data_outlives_agent or pod.reservation is None:
-                continue
-            if (
-                ledger.position_if_wanted(instance) is None
-            ):  # svc.yml no longer asks for the instance
-                continue
+                continue  # it has no replicated volumes, or is not placed
+            if ledger.position_if_wanted(instance) is None:
+                continue  # svc.yml no longer asks for the instance
             if _is_stranded(ledger, pod, task_failures.get(instance), is_agent_silent):
                 host = pod.reservation.hostname
                 failure = InstanceFailure(
@@ -52,11 +51,12 @@ def _is_stranded(
     """Return whether an instance on a lost agent is stranded."""
     if task_failure is not None and task_failure.cause is not FailureCause.DOWN:
         return False  # the tasks already show what has happened to the agent
-    if pod.has_live_tasks:
+    if pod.has_live_tasks:  # by the records, which a new master may not have confirmed
         return is_agent_silent
     if task_failure is not None:
-        return True
+        return True  # the tasks had failed before the agent was lost
     # The tasks have ended without a failure, as in a restart. The instance should start again,
-    # unless it was stopped for the maintenance of its host: then it waits for the end of that.
+    # unless it was stopped for the maintenance of its host (a *cordon*). Then it waits for the end
+    # of the maintenance.
     assert pod.reservation is not None
     return is_down(ledger, pod) and pod.reservation.hostname not in ledger.cordons

@@ -7,9 +7,14 @@ whether it leads. An instance that says yes *claims* the lead, and one without a
 
 A former leader may still claim the lead, after it was cut off or restarted. Writes to it would be
 lost. So a claim alone does not move the clients: there must be a sign of an election. Otherwise the
-claim is *withheld*, and the operator gets a warning. The scheduler stores which instances have led.
+claim is *withheld*, and the operator gets a warning. The scheduler stores which instances have led,
+and *doubts* their later claims. Two instances that claim the lead at the same time are *rivals*.
 
-The rules for competing leaders:
+For example, db-0 leads and is cut off. db-1 changes its answer from no to yes: it was *promoted*,
+and gets the clients. Then db-0 returns and still says yes. Its claim is withheld.
+
+The table has the rules for competing leaders. The *successor* of a former leader is the instance
+that has got the clients after it.
 
     the instance that claims the lead          gets the clients
     -----------------------------------------  ---------------------------------------------------
@@ -34,10 +39,10 @@ count: with a `readiness-check` until that check passes, otherwise for the first
 that has followed for a minute with a passed readiness check counts as one that has never led, until
 it restarts.
 
-Without a readiness check, a slow start cannot be distinguished from following. So such an instance
-never takes the clients from a leader that still says yes, however long it said no, if it was
-restarted, replaced or added after the first deployment. The instances of the first deployment do
-take the clients, after a no of 5 s.
+A server also says no while it recovers its data after a start. Without a readiness check, that
+cannot be distinguished from following. So an instance without such a check never takes the clients
+from a leader that still says yes. The exception is an instance that has run since the service's
+first deployment: it had no data to recover, so a no of 5 s is enough.
 
 `leaders.py` calls the functions. They are pure, and return a new `Election`. Times are in seconds.
 """
@@ -203,6 +208,8 @@ def with_changed_tasks(
         if election.running.get(instance) != task_id
     }
     if ended or changed_ids:
+        # An instance is a late starter once a task of it has ended, or if it joins a service that
+        # is already deployed.
         joined = {
             instance
             for instance, task_id in changed_ids.items()
@@ -240,7 +247,8 @@ def with_leader(election: Election, instance: str) -> Election:
     """Return the election in which the instance has the clients.
 
     The previous leader, and each other instance whose last answer was yes, is doubted from now on.
-    The earlier signs in favour of these claims are used up.
+    All claimants lose their promotion and their standing as followers. So a claimant that has lost
+    must follow and be promoted again, before these signs count in its favour.
     """
     reset_claims = {
         claimant: replace(history, was_promoted=False, standing=FollowerStanding.UNKNOWN)
@@ -294,6 +302,7 @@ def _history_after_answer(
     is_unbroken = (
         is_same_answer and not previous.silent and (leads or previous.ready == answer.ready)
     )
+    # A promotion is a change from no to yes. It is remembered for as long as the yes lasts.
     if not leads:
         was_promoted = False
     elif is_same_answer:
@@ -354,6 +363,7 @@ def _history_after_comparison(election: Election, instance: str) -> AnswerHistor
     if history.ready and _overlap_seconds(history, leader) >= PROVEN_SECONDS:
         standing = FollowerStanding.PROVEN
     elif leader_answered_meanwhile and (history.has_claimed or history.ready or is_long_no):
+        # The task's start is over: it has said yes before, is ready, or has said no for long.
         standing = FollowerStanding.FOLLOWED
     standing = max(history.standing, standing)
     followed = history.followed_after_start or (is_long_no and _start_is_known(election, instance))
@@ -365,7 +375,8 @@ def _history_after_comparison(election: Election, instance: str) -> AnswerHistor
 def _with_rivals(election: Election, claimant: str) -> AnswerHistory:
     """Return the claimant's history with all its rivals, or the same object if none is new.
 
-    Before the first leader there can be no handover, so any other claimant is a rival.
+    A short overlap of two claims is a normal handover, and makes no rivals. Before the first leader
+    there can be no handover, so then any other claimant is a rival.
     """
     history = election.histories[claimant]
     least_overlap = HANDOVER_SECONDS if election.elected else -math.inf
@@ -430,40 +441,53 @@ def _keeps_clients(election: Election, now: float) -> bool:
 
 
 def _wins(election: Election, claimant: str) -> bool:
-    """Return whether there is a sign that the service has elected the claimant."""
+    """Return whether there is a sign that the service has elected the claimant.
+
+    This implements the table in the module's docstring. The first case that applies decides:
+
+    1. A trusted follower was promoted: it wins, even against a leader that still says yes.
+    2. The elected instance still says yes: the claimant loses.
+    3. Any follower was promoted, and has no rival: it wins.
+    4. The elected instance has been silent only briefly: the claimant loses for now.
+    5. No instance has the clients: the claimant wins once all its opponents have given up.
+    """
     history = election.histories[claimant]
     is_doubted = claimant in election.former_leaders
-    # A claimant that has never led need not wait for former leaders to give up their claims.
+    # The *opponents* are the rivals that count. A claimant that has never led need not wait for
+    # former leaders to give up their claims.
     opponents = history.rivals if is_doubted else history.rivals - election.former_leaders
 
-    # A trusted follower was promoted. It wins unless an opponent was promoted, too.
+    # 1. If an opponent was promoted, too, it is unknown which of the two was elected.
     is_trusted = not is_doubted or history.standing is FollowerStanding.PROVEN
     if history.was_promoted and is_trusted and _may_replace(election, claimant):
         return not any(_was_promoted(election, opponent) for opponent in opponents)
 
-    # No other claim wins against an elected instance that still says yes.
+    # 2. No other claim wins against an elected instance that still says yes.
     elected = election.histories.get(election.elected or "")
     if elected is not None and elected.claims:
         return False
 
-    # A follower was promoted, and no claim has overlapped with its own. It may be a former leader.
+    # 3. Unlike in case 1, the claimant may be a former leader that is still doubted.
     has_followed = history.standing >= FollowerStanding.FOLLOWED
     if history.was_promoted and has_followed and not history.rivals:
         return True
 
-    # The elected instance is silent, but still has its clients.
+    # 4. The elected instance is silent, but still has its clients.
     if election.leader is not None:
         return False
 
-    # No instance has the clients. All opponents must have given up their claims. For a former
-    # leader, its successor is always an opponent.
+    # 5. For a former leader, its successor is always an opponent.
     if is_doubted and election.elected is not None:
         opponents |= {election.elected}
     return all(_has_yielded(election, opponent, claimant) for opponent in opponents)
 
 
 def _may_replace(election: Election, claimant: str) -> bool:
-    """Return whether the claimant has followed certainly enough to take the leader's clients."""
+    """Return whether the claimant has followed certainly enough to take the leader's clients.
+
+    Against a leader that says yes, it must have followed when its start was certainly over. Against
+    a silent leader, any following is enough. If no instance has the clients, nothing is needed.
+    """
     history = election.histories[claimant]
     if election.leader is None or history.followed_after_start:
         return True

@@ -2,7 +2,12 @@
 
 An endpoint with a `role` in svc.yml points at the *leader* of a service, for example the primary of
 a database. The scheduler asks each instance once a second whether it leads. An `Election` holds the
-answers for one endpoint, and `election.py` decides from them which instance gets the clients.
+answers for one endpoint, and `election.py` decides from them which instance gets the clients. An
+instance that says yes *claims* the lead. A claim that does not get the clients is *withheld*: it
+may come from a former leader with old data. An operator can settle that with `set_leader`.
+
+There are two results. `status` is for clients and operators. `roles` is a stricter summary of only
+the fresh answers, by which the core decides about stops.
 
 `framework/service.py` has one `EndpointLeaders` for each service. It passes the answers on, and
 calls `step` after them and after each step of the core. `step` changes the published `status` and
@@ -60,6 +65,7 @@ def listening_task(pod: Pod | None, endpoint: EndpointSpec) -> Task | None:
         return None
     ports = pod.reservation.ports
     task_name = next((port.task for port in ports if port.name == endpoint.port), None)
+    # `pod.server` also finds a task that dcos-commons or Marathon still runs, before its adoption.
     task = pod.server(task_name) if task_name is not None else None
     may_run = task is not None and (task.uncertain or task.state is TaskState.RUNNING)
     return task if may_run else None
@@ -88,7 +94,8 @@ class EndpointLeaders:
         self._record = elections_to_json(self._elections)
         """The elections as they were last stored."""
         self._was_deployed = ledger.deployed_config_id is not None
-        """Whether the service's first deployment was complete at the previous step."""
+        """Whether the service's first deployment was complete at the previous step. Elections trust
+        an instance less if it has joined later."""
         self._roles: Mapping[str, EndpointRole] = {}
         """The last result of `roles`."""
         self.status: Mapping[str, RoleStatus] = {}
@@ -189,11 +196,12 @@ class EndpointLeaders:
     def _log_change(self, endpoint: str, status: RoleStatus) -> Iterator[ef.Log]:
         """Yield a log line if the leader or the withheld claims differ from the published ones."""
         published = self.status.get(endpoint)
+        # A change of only the instances that are still starting is not logged.
         if published is not None and status == replace(published, starting=status.starting):
             return
         if status.withheld:
-            # In a switchover, claims overlap for a moment. If the overlap lasts, the switchover
-            # fails and logs that itself.
+            # In a switchover (a planned handover of the lead), claims overlap for a moment. If the
+            # overlap lasts, the switchover fails and logs that itself.
             is_switching_over = any(
                 switchover.is_running and switchover.endpoint == endpoint
                 for switchover in self._ledger.switchovers
@@ -210,7 +218,7 @@ class EndpointLeaders:
     def _election_of(self, endpoint: EndpointSpec) -> Election:
         """Return the endpoint's election, without its leaders if svc.yml changed its pod type."""
         election = self._elections.get(endpoint.name, Election())
-        if election.elected is None:
+        if election.elected is None:  # `elected` is the instance that got the clients last
             return election
         elected_pod_type = election.elected.rpartition("-")[0]
         if elected_pod_type == endpoint.pod:
@@ -232,7 +240,7 @@ class EndpointLeaders:
 
         task_ids: dict[str, str | None] = {}
         for instance in changed_instances:
-            # An instance has no rank if svc.yml no longer asks for it.
+            # An instance has no position if svc.yml no longer asks for it.
             if (
                 type_of(instance) == endpoint.pod
                 and ledger.position_if_wanted(instance) is not None
@@ -245,13 +253,15 @@ class EndpointLeaders:
 def _status_of(election: Election, previous: RoleStatus | None, now: float) -> RoleStatus:
     """Return the status of an endpoint.
 
-    `previous` is the status from the time when `election.changed` was last emptied. Only the
-    changed instances are checked again. Without a previous status, all running instances are.
+    The status has three groups of instances: the silent ones, the starting ones, and the silent
+    ones that have answered before. `previous` is the status of the last step. To save time, its
+    groups are updated only for the instances that have changed since (`election.changed`). Without
+    a previous status, all running instances are checked.
     """
     to_check = election.changed if previous else frozenset(election.running)
     previous = previous or RoleStatus(None, since=now)
 
-    silent = previous.silent
+    silent = previous.silent  # by instance, since when it has not answered
     toggled = {name for name in to_check if _is_silent(election, name) != (name in silent)}
     if toggled:
         still_silent = {name: since for name, since in silent.items() if name not in toggled}
@@ -264,12 +274,15 @@ def _status_of(election: Election, previous: RoleStatus | None, now: float) -> R
         lambda name: name in silent and name in election.histories,
     )
 
+    # `since` starts again when the leader changes, and when a period with withheld claims begins or
+    # ends. Within such a period it stays the same.
     withheld = election.withheld
-    if previous.withheld:  # a dispute keeps its time for as long as any claim is withheld
+    if previous.withheld:
         is_same_state = bool(withheld)
     else:
         is_same_state = not withheld and election.leader == previous.leader
-    # The wait for the first leader begins only when the instances have finished their start.
+    # Before the first leader, `since` also keeps moving while instances start. So the time of their
+    # start does not count as time without a leader.
     still_starts = election.elected is None and not withheld and bool(previous.starting)
     since = previous.since if is_same_state and not still_starts else now
     return RoleStatus(

@@ -25,8 +25,9 @@ def elections_to_json(
 ) -> Record | None:
     """Return the record for the elections, which are by endpoint; None if there is no election.
 
-    `previous` only saves time. It must be the record from the time when each `Election.changed` was
-    last emptied. Then only the changed instances are encoded, and the rest is taken from it.
+    `previous` only saves time. Each election has the set `changed` of the instances that have
+    changed since the caller last emptied that set. `previous` must be the record from that moment.
+    Then only the changed instances are encoded, and the rest is taken from `previous`.
     """
     previous_endpoints = previous["endpoints"] if previous else {}
     endpoints = {
@@ -38,9 +39,9 @@ def elections_to_json(
 
 def _election_to_json(election: Election, previous: Record | None) -> Record:
     late_starters = previous["late"] if previous else []
-    if len(late_starters) != len(
-        election.late_starters
-    ):  # the set only grows, so its size shows a change
+    # These are the instances that have restarted, or have joined after the first deployment. The
+    # set only grows, so its size shows whether it has changed.
+    if len(late_starters) != len(election.late_starters):
         late_starters = sorted(election.late_starters)
     return {
         "elected": election.elected,
@@ -51,7 +52,10 @@ def _election_to_json(election: Election, previous: Record | None) -> Record:
 
 
 def _histories_to_json(election: Election, previous: Record | None) -> dict[str, Any]:
-    """Return the encoded answer history of each instance. `previous` is not modified."""
+    """Return the encoded summary of each instance's answers. `previous` is not modified.
+
+    An instance whose task has ended has no history any more, and its entry is removed.
+    """
     entries: dict[str, Any] = previous["seen"] if previous else {}
     changed_entries = {}
     for instance in sorted(election.changed if previous else election.histories):
@@ -94,9 +98,8 @@ def _elections_from_json(record: Record) -> dict[str, Election]:
             histories={
                 instance: _history_from_json(entry) for instance, entry in data["seen"].items()
             },
-            late_starters=frozenset(
-                data.get("late", ())
-            ),  # records of earlier releases lack this key
+            # Records of earlier releases lack this key.
+            late_starters=frozenset(data.get("late", ())),
         )
         for endpoint, data in record["endpoints"].items()
     }
@@ -111,7 +114,8 @@ def _history_from_json(data: Mapping[str, Any]) -> AnswerHistory:
         was_promoted=data["rose"],
         standing=FollowerStanding(data["standing"]),
         rivals=frozenset(data["rivals"]),
-        # Records of earlier releases lack this key. For them, each present follower counts.
+        # Records of earlier releases lack this key. It is then true for an instance that says no,
+        # and was seen to follow a leader.
         followed_after_start=data.get(
             "settled", data["standing"] >= FollowerStanding.FOLLOWED and not data["leads"]
         ),

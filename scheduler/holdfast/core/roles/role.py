@@ -69,6 +69,7 @@ def role_of(
         instance for instance in election.claimants if _is_fresh(election.histories[instance], now)
     )
     non_leaders = _InstancesWithAnswer(election, now, _says_no)
+    # `election.elected` got the clients last. `election.leader` has them now, and may be None.
     likely_leader = None if election.elected in non_leaders else election.elected
     doubt = _why_leader_is_unknown(election, claimants, likely_leader)
     since = now
@@ -95,7 +96,8 @@ def _says_no(history: AnswerHistory) -> bool:
 
 
 def _follows(history: AnswerHistory) -> bool:
-    starts_or_stops = history.ready is False
+    """Return whether the instance says no, and has said so while another instance was leading."""
+    starts_or_stops = history.ready is False  # None means that it has no readiness check
     has_followed = history.standing >= FollowerStanding.FOLLOWED
     return not history.leads and not starts_or_stops and has_followed
 

@@ -6,6 +6,8 @@ both into the final status update, and `status.py` keeps them in the task's reco
 reads them from that record for `core/backups/` and the API.
 
 The exit codes are the members of `FailureCode`, an enum that the backup program defines.
+
+The module also warns about a backup that has died before it could run its clean-up command `after`.
 """
 
 import json
@@ -53,6 +55,8 @@ class BackupEnd(NamedTuple):
 
 def backup_end(task: Task) -> BackupEnd:
     """Return the result of a dead task of a backup, whether it backed up, restored or checked."""
+    # The stored message has a `text` and a `code`. After a backup, its `subject` is the backup's
+    # id.
     message = task.message
     last_line = _EXIT_CODE_PREFIX.sub("", message.text) or task.state.value
     if task.state is TaskState.FINISHED:
@@ -68,7 +72,8 @@ def backup_end(task: Task) -> BackupEnd:
         return BackupEnd(FailureCode.STOPPED, f"it was stopped: {task.stop_cause}")
 
     failure = task.last_failure
-    if failure is None or failure.at != task.since:  # the recorded failure is not about this end
+    # `task.since` is when the task ended. A failure at another time is from an earlier launch.
+    if failure is None or failure.at != task.since:
         return BackupEnd(FailureCode.OTHER, last_line)
     exit_code = failure.backup_failure_code
     if exit_code:
@@ -104,7 +109,7 @@ def backups_with_missed_after(pod: Pod, spec: PodSpec) -> list[tuple[Task, str]]
         task = pod.task(task_spec.name)
         if task is None or not _died_with_executor(task):
             continue
-        if mode_of(pod, task, backup) is Mode.BACK_UP:
+        if mode_of(pod, task, backup) is Mode.BACK_UP:  # the same task also restores and checks
             tasks_with_warnings.append((task, missed_after_warning(backup.name, pod.name)))
     return tasks_with_warnings
 
@@ -124,5 +129,6 @@ def _died_with_executor(task: Task) -> bool:
     failure = task.last_failure
     if failure is not None and failure.at == task.since and failure.kind in _FAILURES_BEFORE_START:
         return False
+    # `last_status` is the final status update as JSON. Its `source` says who has sent it.
     source = json.loads(task.last_status or "{}").get("source", FROM_EXECUTOR)
     return task.state in _GONE_STATES or source != FROM_EXECUTOR

@@ -110,6 +110,9 @@ def describe_status(
 ) -> str:
     """Return the message of a status update for operators, without secrets; "" if there is none.
 
+    The messages of Mesos that are known to be cryptic are replaced by an explanation. Any other
+    message is kept. In both cases the text is shortened, and gets a remedy if one is known.
+
     `spec` is the pod as it was launched. `staging` says that the task was still in TASK_STAGING
     before this update. `executor_mb` is the memory that the executor adds to the memory of the
     tasks. `host` is the hostname of the agent.
@@ -128,7 +131,7 @@ def describe_status(
         text = "its agent was unreachable for a while"
     elif Sign.AGENT_SILENT in signs:
         text = "the Mesos master does not reach it"
-    elif Sign.NO_SANDBOX in signs:
+    elif Sign.NO_SANDBOX in signs:  # the agent could not create the sandbox
         text = _SANDBOX_PATH.sub("", status.message)
     elif not status.message:
         return ""
@@ -160,7 +163,8 @@ def _describe_downloads(spec: PodSpec) -> str:
             "the executor from the scheduler: the agent does not reach its address (--host), or"
             " does not trust the certificate of its API, or its disk is full"
         )
-    # If some URIs are cached (`spec.downloads`), the agent may have fetched only the executor.
+    # The URIs in `spec.downloads` are cached, so the agent may not have fetched them at all. The
+    # failed download may then be that of the executor.
     candidates = ["the executor"] if spec.downloads else []
     candidates += [without_logins(uri) for uri in spec.uris]
     return " or ".join(candidates)
@@ -168,7 +172,7 @@ def _describe_downloads(spec: PodSpec) -> str:
 
 def _explain_early_executor_exit(message: str, spec: PodSpec, host: str) -> str:
     """Return the likely reason why the executor has ended before it started the task."""
-    limits = raised_limits(spec)
+    limits = raised_limits(spec)  # the rlimits that the agent must raise for the executor
     if not limits:
         return describe_executor_exit(host)
     names = ", ".join(limit.name for limit in limits)
@@ -217,7 +221,10 @@ def failure_after_status(task: Task, status: TaskStatus, message: str, now: floa
 
     `task` is the record before the update, and `message` is the update's text for operators. The
     new failure is counted together with the earlier failures. In two cases the earlier failure
-    explains more than the new one, and so its text stays.
+    explains more than the new one, and so its text stays:
+
+    1. The agent is lost soon after its disk was full.
+    2. A mount is slow after the previous launch has found a damaged file system.
     """
     kind = failure_kind_of(status)
     previous = task.last_failure
@@ -252,8 +259,9 @@ def _is_still_damaged(
 ) -> bool:
     """Return whether the previous launch found a damaged file system, and this one a slow mount.
 
-    The damage is then still the better explanation. A repaired damage does not count, because
-    `task.failures` begins at zero again after a restart, and after a long run.
+    `Fault.REPLAYING` is the fault of that slow mount. The damage is then still the better
+    explanation. An old damage that was repaired does not count: the launches must have failed in a
+    row, and `failure_count` begins again after an operator's restart, and after a long run.
     """
     if kind is not FailureKind.NOT_STARTED or not task.failure_count:
         return False
@@ -272,16 +280,16 @@ def _storage_fault(message: str) -> Fault | None:
 def with_backup_exit_code(failure: LastFailure, status: TaskStatus) -> LastFailure:
     """Return the failure of a backup's task with the exit code of the backup program.
 
-    The exit codes are the members of the program's enum `FailureCode`, and the stored field has the
-    same name. The code is 0 unless the program has exited by itself.
+    The exit codes are the members of the program's enum `FailureCode`. The code is 0 unless the
+    program has exited by itself. A lack of memory can show in the code or in the kind of the
+    failure, so each of the two is corrected by the other.
     """
     exit_code = exit_code_in(status.message) if status.state is TaskState.FAILED else 0
     if exit_code == FailureCode.OUT_OF_MEMORY:
         failure = replace(failure, kind=FailureKind.OUT_OF_MEMORY)
     elif failure.kind is FailureKind.OUT_OF_MEMORY and exit_code:
-        exit_code = (
-            FailureCode.OUT_OF_MEMORY
-        )  # the kernel has killed one of the program's processes
+        # The program has failed because the kernel has killed one of its processes.
+        exit_code = FailureCode.OUT_OF_MEMORY
     return replace(failure, backup_failure_code=int(exit_code))
 
 
@@ -316,7 +324,7 @@ def instance_cause(pod: Pod) -> InstanceCause | None:
     also kills the server.
     """
     causes = [task_cause for task in pod.tasks if (task_cause := _task_cause(task)) is not None]
-    job_names = {task.name for task in pod.tasks if task.plan_run}
+    job_names = {task.name for task in pod.tasks if task.plan_run}  # launched by a custom plan
 
     def priority(candidate: InstanceCause) -> tuple[bool, bool, float]:
         is_present = not candidate.over
@@ -383,7 +391,7 @@ def describe_failures(task: Task) -> str:
     summary = f"{task.name} failed {how_often(task.failure_count)}"
     reason = task.last_failure.text if task.last_failure else task.message.text
     if task.last_failure and task.last_failure.kind is FailureKind.AGENT_LOST:
-        return f"{summary}, and then {reason}"  # `task.failures` does not count a lost agent
+        return f"{summary}, and then {reason}"  # `failure_count` does not count a lost agent
     if not reason:
         return summary
     label = "last: " if task.failure_count > 1 else ""

@@ -64,9 +64,9 @@ def _store_with_completed_work(
     ledger: Ledger, outbox: Outbox, old_pod: Pod, pod: Pod, task: Task
 ) -> Pod:
     """Store and return the instance, with a completed deployment, replacement or move."""
-    config_id = (
-        task.goal_reached_under
-    )  # the configuration under which the task has last reached its goal
+    # The deployment is complete if all tasks have reached their goals (they run, or have finished)
+    # under the same version of svc.yml as this task.
+    config_id = task.goal_reached_under
     if (
         config_id
         and pod.deployed_config_id != config_id
@@ -74,13 +74,16 @@ def _store_with_completed_work(
     ):
         pod = replace(pod, deployed_config_id=config_id)
 
-    # The test uses the old `deployed`. If the instance was replaced before it was ever deployed,
-    # the deploy plan prepares it again, and the steps of the plan `replace` do not apply.
+    # An instance has a `predecessor` for as long as its replacement lasts. Which tasks complete the
+    # replacement depends on whether the instance was deployed before: if so, the tasks of the plan
+    # `replace`, and otherwise those of the deploy plan. So the test must not count a deployment
+    # that this very update has completed.
     completes_replacement = pod.predecessor is not None and is_replacement_complete(
         ledger.service, replace(pod, deployed_config_id=old_pod.deployed_config_id)
     )
     if completes_replacement:
         pod = replace(pod, predecessor=None)
+    # An instance keeps its `address_before_move` until it serves on its new agent.
     completes_move = (
         pod.address_before_move is not None and task.running and not is_down(ledger, pod)
     )
@@ -88,8 +91,7 @@ def _store_with_completed_work(
         pod = replace(pod, address_before_move=None)
     ledger.put_pod(pod)
 
-    # `mark_dependents_for_restart` marks the other instances in their records, and returns their
-    # names.
+    # Schedule the restarts that `after-replace` asks for.
     if completes_move:
         for instance in mark_dependents_for_restart(ledger, pod, "has moved"):
             outbox.log(f"{instance} will be restarted, because {pod.name} has moved")
@@ -102,17 +104,17 @@ def _store_with_completed_work(
 
 def _log_completed_restore(ledger: Ledger, outbox: Outbox, old_pod: Pod, pod: Pod) -> None:
     """Log the end of a replacement that was a restore, as a warning if the address has changed."""
-    old_home = (
-        old_pod.address_before_restore
-    )  # the agent and the ports before the restore; None without a restore
-    if old_home is None:
+    # A *home* is the host, the IP address and the ports at which an instance serves.
+    old_home = old_pod.address_before_restore
+    if old_home is None:  # the replacement was no restore
         return
     new_home = home_of(pod)
     if new_home is None:
         return
     has_new_address = addresses(old_home) != addresses(new_home)
     result = ledger.observed.restores.results.get(pod.name)
-    # A restore with caveats has logged a warning. A plain success must not follow that warning.
+    # If the restore has succeeded with warnings (`caveats`), these are in the log already.
+    # A message of plain success after them would mislead.
     has_caveats = result is not None and bool(result.caveats)
     if has_new_address or not has_caveats:
         outbox.log(describe_restored_address(pod.name, old_home, new_home), warning=has_new_address)
@@ -126,6 +128,8 @@ def _describe_state(ledger: Ledger, pod: Pod, task: Task, status: TaskStatus) ->
         return f"is {task.state}{detail}"
     task_specs = ledger.spec_of(pod).tasks
     has_grace_period = any(spec.name == task.name and spec.kill_grace_period for spec in task_specs)
+    # `status.signs` has the codes that were parsed from the update's message and labels.
+    # CUT_SHORT means that the task did not end by itself within its grace period.
     if has_grace_period and Sign.CUT_SHORT in status.signs:
         return f"was killed at the end of its kill-grace-period: {stop_reason}"
     return f"has stopped: {stop_reason}"
@@ -142,11 +146,14 @@ def _report_failure(
 ) -> None:
     """Count a new failure, request its details if Mesos gives none, and log the backoff."""
     failure = task.last_failure
-    # With this exit code, the check before a backup says that another instance makes the backup.
+    # A check runs before each backup. With this exit code it says that another instance should make
+    # the backup, which is no real failure.
     if failure is not None and failure.backup_failure_code == FailureCode.LEFT_TO_ANOTHER:
         return
     if failure is not None and failure is not old_task.last_failure:
         outbox.count(f"task_failures.{failure.kind}")
+        # If the agent's fetcher has failed, or the executor has ended before it started the task,
+        # the real error is only in the sandbox.
         if failure.kind is FailureKind.FETCH and status.source != "SOURCE_EXECUTOR":
             request_launch_error(ledger, outbox, pod, task.id)
         elif old_task.state is TaskState.STAGING and Sign.EXECUTOR_TERMINATED in status.signs:
@@ -161,7 +168,7 @@ def _handle_refused_volumes(
 ) -> None:
     """Act on a task that has just ended, if it could not start because of a volume."""
     signs = status.signs
-    if signs.missing_volume:
+    if signs.missing_volume:  # the path of a volume for which the agent has found no directory
         record_missing_volume(ledger, instance, signs.missing_volume, now)
     if Sign.HALF_RESTORED in signs:  # the executor has found the mark of an unfinished restore
         warning = restore_again(ledger, instance, signs.restore_mark, now)

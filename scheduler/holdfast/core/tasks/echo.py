@@ -2,15 +2,20 @@
 
 A master that hangs, or an event stream that is stuck, looks like a cluster in which nothing fails.
 The scheduler might then stop one pod instance while another one is already down. So before a stop,
-the scheduler reconciles a made-up task. The master's answer is the *echo*. Events arrive in order,
-so the echo proves that all earlier events have arrived.
+the scheduler reconciles a made-up task. That call is the *question*, and the master's answer is the
+*echo*. Events arrive in order, so the echo proves that all earlier events have arrived.
+
+One framework may run many services, each with its own queue of events. A service is *lagging* while
+its queue still has events from before the echo. The echo does not count for that service yet.
 
 An echo is valid for 2 s after its question, or for up to 7 s if the last two echoes were that slow.
 Without a valid echo:
 
-- The commands that `freshness.py` lists are refused, and so are restores and switchovers.
-- No update, plan, backup, move, drill, certificate renewal or maintenance stops an instance.
-- No timer replaces an instance or fails it over.
+- Commands that stop an instance, such as `pod restart`, are refused. So are restores, and
+  switchovers (which hand the lead of a service to another instance).
+- No update, plan, backup, move, failure drill, certificate renewal or maintenance stops an
+  instance.
+- No timer starts a failed instance on another agent.
 - No inverse offer is accepted, and no host is reported as safe to take down.
 
 The waiting work continues by itself when the master answers a question within 5 s. After six
@@ -93,6 +98,8 @@ class Echo:
         If not, a question is sent at the end of this step. The echo then causes a step of the
         service, in which the caller can try again.
         """
+        # The validity is extended by the shorter of the last two delays. For example, after echoes
+        # that took 3 s and 4 s, a question from up to 2 + 3 s ago counts.
         oldest_valid = max(since, now - VALID_SECONDS - min(self._last_two_delays))
         proven_until = self._lagging_services.get(service, self._proven_until)
         if proven_until < oldest_valid:
@@ -104,7 +111,7 @@ class Echo:
         return True
 
     def request_echo(self, now: float) -> None:
-        """Have questions sent until `confirmed_until` reaches this time."""
+        """Ask for an echo whose question is sent at `now` or later. `end_step` sends it."""
         self._requested_at = now
 
     def on_caught_up(self, service: str) -> None:

@@ -24,7 +24,8 @@ ENCRYPTION_REFUSALS = (Sign.CANNOT_ENCRYPT, Sign.NOT_ENCRYPTED, Sign.KEY_REFUSED
 """The codes with which an executor refuses a task because of an encrypted volume."""
 
 OVERTAKEN_SECONDS = 30.0
-"""A report from before the encryption of a volume may arrive this long after the proof."""
+"""A report that was made before a volume was encrypted may still arrive after the proof. So only a
+report that was made at least this long after the proof can withdraw the proof."""
 
 
 def record_encryption_from_status(ledger: Ledger, pod: Pod, signs: Signs, now: float) -> None:
@@ -34,14 +35,16 @@ def record_encryption_from_status(ledger: Ledger, pod: Pod, signs: Signs, now: f
         encryption = volume.encryption
         if encryption is None or not volume.is_mounted_in(pod):
             continue
+        # `signs.encryption_volume` is the path of the volume that the executor has refused.
         if refusal is not None and volume.path == signs.encryption_volume:
-            # Only a directory that was found unencrypted disproves an earlier proof.
+            # `encryption.proven` is the time of the proof, or None. Only a directory that was found
+            # unencrypted disproves an earlier proof.
             proven_since = None if refusal is Sign.NOT_ENCRYPTED else encryption.proven
             refused = replace(encryption, fault=refusal.value, proven=proven_since)
             _store_if_changed(ledger, pod.name, volume, refused)
             continue
         identifier = _expected_identifier(ledger, volume.id, encryption)
-        if identifier in signs.encrypted:
+        if identifier in signs.encrypted:  # the identifiers that the executor has read back
             with_proof = _with_proof(encryption, identifier, now)
             _store_if_changed(ledger, pod.name, volume, replace(with_proof, fault=""))
 
@@ -51,13 +54,14 @@ def record_encryption_from_report(
 ) -> None:
     """Store the proof if the report has the volume's key. Otherwise withdraw an earlier proof."""
     encryption = volume.encryption
-    if encryption is None or volume.vanished is not None:
+    if encryption is None or volume.vanished is not None:  # plain, or its directory is gone
         return
     identifier = state.encrypted_with
     if identifier and _expected_identifier(ledger, volume.id, encryption) in ("", identifier):
         if encryption.secret and volume.id not in ledger.keys.known:
-            # The key is derived from a secret, but has no record yet. That is so for a clone of
-            # another volume, and after the records were rebuilt. Have the key's record written.
+            # The key is derived from a secret of svc.yml, but the scheduler's list of keys lacks
+            # it. That happens for a clone of another volume, and after lost records were rebuilt
+            # from Mesos. `KeepKey` adds the key to the list.
             ledger.key_effects.append(
                 KeepKey(
                     volume.id, ledger.service.name, encryption.secret, identifier, encryption.origin
@@ -67,7 +71,8 @@ def record_encryption_from_report(
         return
 
     # The report has no key, or another key. That counts only if the executor could read the
-    # directory, and has read it clearly after the proof.
+    # directory, and has read it well after the proof. `state.disk` is empty until the file system
+    # has answered the executor, and `state.probed_ago` is the age of the reading in seconds.
     could_read_directory = bool(state.disk) and not state.fault
     read_at = now - state.probed_ago
     if could_read_directory and read_at > (encryption.proven or now) + OVERTAKEN_SECONDS:
@@ -81,7 +86,10 @@ def _expected_identifier(ledger: Ledger, volume_id: str, encryption: Encryption)
 
 
 def _with_proof(encryption: Encryption, identifier: str, now: float) -> Encryption:
-    """Return the record with the proof. No executor may set this volume up as new again."""
+    """Return the record with the proof.
+
+    This clears `new`, which allows an executor to set up the encryption on an empty directory.
+    """
     return replace(encryption, new=False, identifier=identifier, proven=encryption.proven or now)
 
 

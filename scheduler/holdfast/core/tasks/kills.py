@@ -1,6 +1,6 @@
 """Decides when to send a KILL for a task, for the first time or again.
 
-The core stops a task by storing the reason in the task's record (`task.stopping`). This module
+The core stops a task by storing the reason in the task's record (`stop_cause`). This module
 finds such tasks. It also finds the live tasks on *retired* reservations, which a pod instance has
 left, for example in a replacement. Mesos does not guarantee that a KILL arrives, so the KILL is
 repeated until the task is no longer live. A stop is never taken back: a KILL that was lost with the
@@ -85,7 +85,7 @@ class PendingKills:
     """The tasks of one service that wait for a KILL.
 
     A service may have thousands of instances. So an instance is checked only when its record has
-    changed, or when its alarm for the next KILL is due.
+    changed, or when its *alarm* (a timer for its next KILL) is due.
     """
 
     def __init__(self, ledger: Ledger, killer: TaskKiller) -> None:

@@ -60,6 +60,7 @@ def record_launch_error(ledger: Ledger, outbox: Outbox, event: FetchErrorRead) -
         failure = task.last_failure
         if failure is None or _without_launch_id(task.id) != _without_launch_id(event.task_id):
             continue
+        # `ended_at` is the `executor_ended_at` of the request, so None means a failed fetch.
         if event.ended_at is None:
             explains_failure = failure.kind is FailureKind.FETCH
             text = event.text

@@ -19,10 +19,12 @@ from holdfast.mesos.status_signs import exit_code_in
 
 def why_ended_normally(task: Task) -> str | None:
     """Return the reason for operators if the task has ended in such a way; otherwise None."""
+    # `plan_run` names the run of a plan that has launched the task, and shows if that is a check.
     is_failed_backup_check = task.state is TaskState.FAILED and is_check(task.plan_run)
     if is_failed_backup_check and exit_code_in(task.message.text) == FailureCode.LEFT_TO_ANOTHER:
         return "it leaves the backup to another instance"
 
+    # `task.since` is when the task entered its present state.
     failure = task.last_failure
     if failure is not None and failure.at > task.launched_at and failure.at >= task.since:
         return None  # this launch had failed by itself, before its stop was requested

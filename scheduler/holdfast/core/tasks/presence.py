@@ -57,6 +57,7 @@ def find_own_traces(
     """
     namesakes = [framework for framework in presence.frameworks if framework.name == framework_name]
     namesake_ids = {framework.id for framework in namesakes}
+    # A `Held` is one reserved resource, with the hostname of its agent.
     reserved_by_framework: dict[str, list[Held]] = {}
     for reserved in presence.held:
         labels = reserved.resource.labels
@@ -67,7 +68,7 @@ def find_own_traces(
 
     traces = []
     for framework in namesakes:
-        has_tasks = framework.busy or framework.away
+        has_tasks = framework.busy or framework.away  # running, or on unreachable agents
         is_empty = not has_tasks and framework.id not in reserved_by_framework
         if framework.completed or (has_records and is_empty):
             continue
@@ -113,7 +114,7 @@ def find_foreign_traces(
 def _foreign_scheduler(
     resource: Resource, service: str, principal: str, other_framework_ids: Collection[str]
 ) -> str | None:
-    """Return which other scheduler has made this resource as a volume of the service, if any has.
+    """Return "Marathon" or "dcos-commons" if it has made this volume for the service; else None.
 
     `other_framework_ids` are the frameworks with another name. They may have the same principal.
     """
@@ -134,7 +135,9 @@ def _foreign_scheduler(
         principals = (principal, f"{service_path}-principal", f"/{service_path}-principal")
         is_of_other_framework = labels.get(FRAMEWORK_ID_LABEL) in other_framework_ids
         names_service = resource.principal in principals and not is_of_other_framework
+    # By default, dcos-commons reserves in a role that is named after the service (`own_role`).
     has_service_role = (resource.role or "").rpartition("/")[2] == own_role(service)
+    # dcos-commons puts the label RESOURCE_ID on each of its reservations.
     if RESOURCE_ID in labels and (names_service or has_service_role):
         return "dcos-commons"
     return None

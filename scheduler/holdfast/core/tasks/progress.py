@@ -44,9 +44,8 @@ class ProgressReports:
 
     def _is_live(self, task_id: str) -> bool:
         ledger = self._ledger
-        if (
-            task_id in ledger.index.move_by_transfer_task
-        ):  # the task copies volumes to another agent
+        # A transfer task copies volumes to another agent. It belongs to a move, not to an instance.
+        if task_id in ledger.index.move_by_transfer_task:
             return task_id in live_transfer_ids(ledger)
         pod = ledger.pods.get(ledger.index.task_owners.get(task_id, ""))
         return pod is not None and any(task.id == task_id and task.live for task in pod.tasks)

@@ -6,7 +6,7 @@ complete, and with `max-unavailable: 1` no other instance is stopped before. Thi
 updates, recovery, `pod restart`, maintenance and the renewal of certificates. A first installation
 does not wait, and neither do FINISH tasks, ONCE tasks and tasks that are not `essential`.
 
-In the task's record, `task.proving` is the start of this wait. It is None once the task is
+In the task's record, `min_ready_since` is the start of this wait. It is None once the task is
 available.
 
 - After failures in a row, the wait is longer: twice as long after the first failure, three times
@@ -16,13 +16,15 @@ available.
   subscribed. So at the end of the wait the scheduler reconciles the task, and only a status update
   ends the wait. A restarted scheduler first listens for updates for up to 10 s.
 
-A task with a `health-check` must also pass that check, because within its `grace-period` a check
-fails without any update. The wait starts again when the check first passes, and after each failure
-that counts. So a version that never passes reaches only one instance, however long its grace period
-is. A long `delay` of the check makes each restart take that much longer. The check must be able to
-pass without the instances that are started or restored after this one.
+If a task has a `health-check`, a status update must also say that this check has passed. Silence is
+not enough, because failures within the check's `grace-period` are not reported. The wait starts
+again with each reported result of the check. So a new version that never gets healthy stops the
+update at its first instance, however long the grace period is. This has two consequences for
+svc.yml: a long `delay` of the check makes each restart that much longer, and the check must be able
+to pass before the later instances have started.
 
-`tracker.py` uses this module for each status update, and the plans use it to explain a wait.
+`tracker.py` uses this module for each status update, and the plans use `wait_reason` to explain to
+operators why a task is not available: it still starts, is not ready, or is in this wait.
 """
 
 from math import inf
@@ -51,7 +53,8 @@ scheduler was not listening. Normally the core takes a step once a second."""
 
 
 def health_check_of(ledger: Ledger, pod: Pod, task: Task) -> HealthCheckSpec | None:
-    """Return the health check with which the task was launched; None if it has none."""
+    """Return the health check with which the task was launched; None if it has none or is
+    paused."""
     launched_service = ledger.configs.get(task.config_id)
     if launched_service is None or task.paused:
         return None
@@ -90,7 +93,7 @@ class Readiness:
     def wait_ends_at(self, pod: Pod, task: Task) -> float:
         """Return when the task's wait ends if the task stays ready."""
         min_ready_secs = self._ledger.min_ready_secs(pod.type)
-        longest_wait = max(min_ready_secs, STEADY_SECONDS)
+        longest_wait = max(min_ready_secs, STEADY_SECONDS)  # STEADY_SECONDS is 10 minutes
         wait_seconds = min(min_ready_secs * (1.0 + task.failure_count), longest_wait)
         ready_long_enough_at = (task.min_ready_since or 0.0) + wait_seconds
         listened_long_enough_at = self._listening_since + min(wait_seconds, LISTENING_SECONDS)
@@ -122,6 +125,7 @@ class Readiness:
 
     def _reason_of_ready_task(self, pod: Pod, task: Task) -> WaitReason:
         has_health_check = health_check_of(self._ledger, pod, task) is not None
+        # The `evidence` has the latest results of checks. It is kept only in memory.
         health = self._ledger.observed.evidence.health.get(task.id)
         if has_health_check and health is not HealthCheckState.PASSES:
             return WaitReason(

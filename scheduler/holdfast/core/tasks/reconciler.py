@@ -2,8 +2,9 @@
 
 A *round* begins after each subscription, and then periodically, with all tasks that are not known
 to be dead. The scheduler asks for these tasks again and again, with truncated exponential backoff,
-until the master has answered for each. Single tasks can join at any time. One call asks for all
-unanswered tasks, or several calls if there are very many.
+until the master has answered for each. Single tasks can join at any time. A *question* is the
+mention of a task in a RECONCILE call. A *repetition* asks for all unanswered tasks, in one call, or
+in several calls if there are very many.
 
 A new master does not answer for a task whose agent has not reregistered yet. A task that has had no
 answer for SILENT_SECONDS is *silent*. The core does not wait for silent tasks any longer, and
@@ -11,7 +12,8 @@ counts their pod instances as down.
 
 A missing answer means nothing during a *backlog*, when events of the master wait unread in the
 scheduler. So the backoff and the silence use *listening time*: a clock that stands still during a
-backlog. All parameters named `now` are normal time, in seconds since the epoch.
+backlog. For example, after 12 s without an answer, of which 5 s were a backlog, a task is not
+silent yet. All parameters named `now` are normal time, in seconds since the epoch.
 
 This module only keeps the books. `tracker.py` sends the calls and passes the answers on.
 """
@@ -73,8 +75,9 @@ class Reconciler:
     def successor(self, same_master: bool) -> "Reconciler":
         """Return the reconciler for the new core that the service gets when svc.yml changes.
 
-        If the master stays the same, the silence of a task still counts from the first question of
-        this reconciler.
+        The new core gets an `on_subscribed` and starts a round, although the connection goes on. If
+        the master stays the same, the successor inherits the times of the unanswered questions. So
+        a silent task stays silent, and the core need not wait for it a second time.
         """
         successor = Reconciler(self._period)
         if same_master:
@@ -188,8 +191,9 @@ class Reconciler:
     def on_subscribed(self) -> None:
         """Forget the times of earlier questions, because this may be another master.
 
-        The inherited times survive only the first subscription of a successor, which continues the
-        previous core's connection. If a round is already being prepared, this is a second one.
+        The times that a `successor` has inherited survive the first call, which only continues the
+        previous core's connection. That call is followed by `prepare_round`. So if a round is being
+        prepared, this is a real new subscription, and the inherited times are dropped, too.
         """
         if self._added_while_preparing is not None:
             self._inherited_asked_at = {}

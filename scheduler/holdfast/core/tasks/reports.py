@@ -3,12 +3,14 @@
 An executor sends a *report* once a minute, as a framework message. Task status updates also carry
 results of checks. The core passes both to this module. Most of the content goes into the *evidence*
 (`ledger.observed.evidence`), which is kept only in memory. Other modules store the few facts that
-must survive in the records: faults of volumes, proofs of encryption, and stamps.
+must survive in the records: faults of volumes, proofs of encryption, and *stamps* (an id and a
+counter on a volume, which reveal a wrong or an older directory).
 
 If a readiness check fails after it has once passed, only the evidence shows that. The task's record
 stays ready, so that plans and recovery do not act on that failure.
 
-`ledger.changes.reported` notifies the parts of the core that watch the evidence of an instance.
+`ledger.changes.on_report_changed` notifies the parts of the core that watch the evidence of an
+instance.
 """
 
 from collections.abc import Iterator, Mapping
@@ -60,11 +62,12 @@ def update_volume_evidence(ledger: Ledger, report: ev.VolumesMeasured, now: floa
         if instance_and_volume is None:
             continue
         instance, volume = instance_and_volume
-        use = report.volumes.get(volume_id)
-        state = report.states.get(volume_id)
+        use = report.volumes.get(volume_id)  # how full the volume is
+        state = report.states.get(volume_id)  # its faults, its encryption and its stamp
 
         if isinstance(volume, Volume):
-            # A volume on the agent's own disk: only the instance's executor can report on it.
+            # A local volume is on the agent's own disk, so only the instance's executor can report
+            # on it. The other kind is a replicated volume, which a former executor may still have.
             ledger.changes.on_report_changed(instance)
             if state is not None:
                 volume = record_reported_fault(ledger, instance, volume, state, now)
@@ -77,7 +80,7 @@ def update_volume_evidence(ledger: Ledger, report: ev.VolumesMeasured, now: floa
             measurements.get(volume_id), volume.size_mb, use, state, now
         )
         measurements = measurements.set(volume_id, measurement)
-        if use is not None and volume.vanished is None:
+        if use is not None and volume.vanished is None:  # vanished: its directory is gone
             observed.volume_use = observed.volume_use.set(volume_id, use)
     observed.evidence = replace(observed.evidence, volumes=measurements)
 
@@ -97,10 +100,7 @@ def _is_from_former_executor(pod: Pod | None, volume_id: str, state: VolumeState
 def process_reported_stamps(
     ledger: Ledger, report: ev.VolumesMeasured, now: float
 ) -> Iterator[Log]:
-    """Process the stamps in a report, and yield the lines to log.
-
-    A *stamp* is an id and a counter on a local volume, which shows a wrong or an older directory.
-    """
+    """Process the stamps of the local volumes in a report, and yield the lines to log."""
     for volume_id, state in report.states.items():
         stamp = decode_stamp(state.stamp) if state.stamp else None
         instance_and_volume = find_in_use(ledger, volume_id)
@@ -128,6 +128,7 @@ def update_check_evidence(
             continue
         ledger.changes.on_report_changed(pod.name)
 
+        # Keep three things for the task: its failing checks, their warnings, and a summary.
         shortened_states = {
             kind: state._replace(output=state.output[:MAX_MESSAGE_LENGTH])
             for kind, state in states.items()
@@ -146,9 +147,13 @@ def update_check_evidence(
 def update_evidence_from_status(ledger: Ledger, status: TaskStatus, now: float) -> None:
     """Process the checks and the encryption labels of a status update that the tracker has applied.
 
-    Only status updates say that a health check has passed. Which checks fail is taken from status
-    updates only until the first report of the task's executor. Executors of earlier releases never
-    report their checks, and Mesos repeats the last results to a new scheduler.
+    The evidence of a task that has ended is dropped. For a running task, this records:
+
+    1. Since when the task is ready.
+    2. Whether its health check has passed. Only status updates say that.
+    3. Which checks fail, but only until the executor's first report, which is the better source.
+       This covers executors of earlier releases, which never report their checks. It also covers
+       the first minute of a new scheduler, to which Mesos repeats the last results.
     """
     task_id = status.task_id
     evidence = ledger.observed.evidence
@@ -157,6 +162,7 @@ def update_evidence_from_status(ledger: Ledger, status: TaskStatus, now: float) 
         ledger.observed.evidence = evidence.without_task(task_id)
         return
     pod, task = pod_and_task
+    # The labels name the keys that the executor has found, or a volume that it could not unlock.
     if status.signs.encrypted or status.signs.encryption_volume:
         record_encryption_from_status(ledger, pod, status.signs, now)
     ledger.changes.on_report_changed(pod.name)

@@ -11,10 +11,12 @@ the task's state, an update can change:
 Updates can be repeated or late, because the answer to a reconciliation may overtake an update of
 the agent. So a dead task never comes back to life, and a running task never goes back to starting.
 
-Three fields of `Task` need an explanation: `proving` is the start of the task's wait for
-`min-ready-secs`, `reached` is the configuration under which the task last reached its goal, and
-`stopping` is the reason why the scheduler kills the task. A *paused* task was launched with a
-command that only sleeps.
+A task is *dead* in a terminal state, *uncertain* while its agent is unreachable, and otherwise
+*live*. `task.running` means TASK_RUNNING, ready, and not being killed. A *paused* task was launched
+with a command that only sleeps. `status.signs` are codes that were parsed from the update's message
+and labels.
+
+The module also builds the acknowledgement for the status update of an offer operation.
 """
 
 import json
@@ -112,11 +114,18 @@ def pod_after_status(
 ) -> Pod:
     """Return the instance after a status update of one of its tasks.
 
+    1. Return early if an available task just keeps running.
+    2. Return early if the update only adds the exit code of a backup that has already ended.
+    3. Compute the task's state, address and readiness. Return if nothing has changed.
+    4. Record whether the task has reached its goal, or has failed.
+    5. Record what follows for the instance: its volumes, its mounts and its hook.
+
     `spec_of` returns the pod as it was launched. `available_at` returns when a ready task has
     waited long enough to count as available.
     """
     old_task = next(task for task in pod.tasks if task.id == status.task_id)
-    # Nearly all answers of a reconciliation end here, so this test comes first and must be cheap.
+    # 1. Nearly all answers of a reconciliation end here, so this test must be cheap. The address of
+    # the container matters only if the pod does not use the agent's network.
     keeps_running = status.state is TaskState.RUNNING and old_task.available and not old_task.paused
     if keeps_running and (
         status.container_ip in (None, old_task.ip) or spec_of(pod).uses_host_ports
@@ -130,10 +139,12 @@ def pod_after_status(
         status = replace(status, has_check=True, check_exit_code=0 if old_task.ready else None)
     message = _message_of(status, pod, pod_spec, old_task)
 
+    # 2. A reconciliation has reported the end first, and the agent's own update may follow now.
     is_backup_task = task_spec is not None and bool(task_spec.backup)
     if is_backup_task and lacks_exit_message(old_task) and status.state is old_task.state:
         return pod.with_task(_with_late_exit_message(old_task, status, message))
 
+    # 3. The state, the address and the readiness.
     task = task_after_status(old_task, status, message, now)
     if old_task.dead and _marks_agent_gone(pod, status):
         task = replace(old_task, state=status.state, message=message, since=now)
@@ -141,22 +152,27 @@ def pod_after_status(
         task = replace(task, ip=status.container_ip)
     if old_task.paused and task.ready:
         task = replace(task, ready=False)  # the task only sleeps, whatever its checks say
+    # A restarted task must stay ready for `min-ready-secs`. `min_ready_since` is the start of that
+    # wait, and None once the task is available.
     if task.min_ready_since is not None and task.running and status.state is TaskState.RUNNING:
         if not old_task.ready or status.reason == HEALTH_CHECK_UPDATED:
-            task = replace(task, min_ready_since=now)  # the wait for `min-ready-secs` starts again
+            task = replace(task, min_ready_since=now)  # the wait starts again
         if available_at(pod, task) <= now:
             task = replace(task, min_ready_since=None)
     if task is old_task or task == old_task:
         return pod
 
+    # 4. The goal in svc.yml is to run (RUNNING), or to finish (ONCE and FINISH).
     if task_spec is not None:
         if is_at_goal(task_spec, task) and not task.paused:
             task = replace(task, goal_reached_under=task.config_id)
         task = _with_failure(task, old_task, task_spec, status, message.text, backoff, now)
+    # 5. The consequences for the instance.
     pod = _with_confirmed_reservation(pod.with_task(task), task, status)
     if task.dead and not old_task.dead and pod_spec.external_volumes:
         pod = pod.with_task(replace(task, mount_state=_mount_after_end(pod, task, status)))
-    # `hook` is a shell command that must run before the tasks. A task that has begun has run it.
+    # A hook is a shell command of svc.yml that runs before the tasks of a new instance. So if a
+    # task has begun, the hook has run.
     has_begun = task.state in (TaskState.RUNNING, TaskState.FINISHED) and not task.paused
     if has_begun and pod.pending_hook is not None:
         pod = replace(pod, pending_hook=None)
@@ -202,10 +218,11 @@ def _with_confirmed_reservation(pod: Pod, task: Task, status: TaskStatus) -> Pod
     if reservation is None:
         return pod
     if proves_volumes_exist(status):
-        reservation = reservation.after_launch()
+        reservation = reservation.after_launch()  # marks the volumes as existing (`confirmed`)
     if reservation.relabelling and task.state is TaskState.RUNNING:
-        # An agent drops a launch on labels that it has not stored (slave.cpp, __run). So a running
-        # task ends the doubt about a change of the reservation's labels.
+        # `relabelling` means that the scheduler has asked Mesos to change the reservation's labels,
+        # and does not know if the agent has done so. An agent refuses a launch whose labels differ
+        # from its own (slave.cpp, __run). So a running task proves that the record is right.
         reservation = replace(reservation, relabelling=False)
     return pod if reservation is pod.reservation else replace(pod, reservation=reservation)
 
@@ -221,7 +238,7 @@ def _mount_after_end(pod: Pod, task: Task, status: TaskStatus) -> MountState | N
     """Return whether the container of a task that has just ended may still hold external volumes.
 
     HELD means that it may, and FAILED that the agent could not destroy it. None means that no mount
-    is left to wait for.
+    is left to wait for: the launch never started, or the container is already gone (RELEASED).
     """
     if status.destroy_failed or task.mount_state is MountState.FAILED:
         return MountState.FAILED
@@ -356,8 +373,9 @@ def _with_failure(
 ) -> Task:
     """Return the updated `task` with the failure that the update reports, if it reports one.
 
-    A failure of the task itself is counted, and delays the next launch. The loss of the agent is
-    recorded, but not counted. The drain of the agent is no failure.
+    1. The drain of the agent is no failure. It only sets the task's message.
+    2. A failure of the task itself, or a refused launch, is counted and delays the next launch.
+    3. The loss of the agent is recorded, but not counted.
     """
     if task.dead and _is_drained(status):
         return replace(task, message=DRAINED)
@@ -366,10 +384,10 @@ def _with_failure(
         if spec.backup:
             failure = with_backup_exit_code(failure, status)
         ran_steadily = now - task.launched_at > STEADY_SECONDS
-        failures = 1 if ran_steadily else task.failure_count + 1
-        not_before = now + backoff.after(failures)
+        failure_count = 1 if ran_steadily else task.failure_count + 1
+        backoff_ends_at = now + backoff.after(failure_count)
         return replace(
-            task, last_failure=failure, failure_count=failures, backoff_ends_at=not_before
+            task, last_failure=failure, failure_count=failure_count, backoff_ends_at=backoff_ends_at
         )
     if _is_newly_lost(old_task, task, status):
         failure = failure_after_status(old_task, _with_corrected_state(status), message, now)

@@ -3,8 +3,8 @@
 A task has a timer in two situations:
 
 - It is in TASK_STAGING. Its launch may have been lost, and then no status update will ever come.
-- It was restarted, and must stay ready for `min-ready-secs` (`task.proving` is the start of that
-  wait). Only a status update ends the wait, and a task that simply keeps running causes none.
+- It was restarted, and counts as available only after it has stayed ready for `min-ready-secs`.
+  Only a status update ends that wait, and a task that simply keeps running causes none.
 
 A service may have thousands of tasks. So a timer is set when the record of a pod instance changes,
 and the timers are kept in a heap. `tracker.py` calls `due_tasks` in each step of the core.
@@ -49,7 +49,10 @@ class TimedReconciliation:
         return bool(self._changed_instances)
 
     def due_tasks(self, now: float) -> Iterator[str]:
-        """Set the timers for a slice of the changed instances, and yield the ids of due tasks."""
+        """Set the timers of some changed instances, and yield the ids of the tasks that are due.
+
+        The number of instances is limited, so that one step of the core stays short.
+        """
         for instance in take_first(self._changed_instances, 8 * SLICE):
             pod = self._ledger.pods.get(instance)
             if pod is not None:
@@ -64,7 +67,7 @@ class TimedReconciliation:
             due_at = self._due_at_by_id(task_id)
             if due_at is not None and due_at <= now:
                 yield task_id
-                due_at = now + self._interval_seconds
+                due_at = now + self._interval_seconds  # ask again if the answer changes nothing
             self._set_timer(task_id, due_at)
 
     def _set_timer(self, task_id: str, due_at: float | None) -> None:

@@ -75,7 +75,12 @@ def live_tasks_on(ledger: Ledger, agent_id: str) -> Iterator[str]:
 
 
 def _tasks_of_instance(ledger: Ledger, pod: Pod) -> list[str]:
-    """Return the tasks that are not dead. If all are dead, return one if the agent matters."""
+    """Return the ids of the instance's tasks to reconcile. The first case that applies wins.
+
+    1. Some tasks are not dead: all of these.
+    2. A dead task may still have an unfenced volume mounted: that task.
+    3. The instance must start again on its agent: one dead task, to learn if the agent is gone.
+    """
     task_ids = [task.id for task in pod.tasks if task.state not in DEAD_STATES]
     if task_ids:
         return task_ids
@@ -88,10 +93,11 @@ def _tasks_of_instance(ledger: Ledger, pod: Pod) -> list[str]:
     # The instance needs its agent if one of its tasks must run again. It also needs its agent if
     # all tasks have finished, but the deploy plan has more to launch there.
     goals = {task_spec.name: task_spec.goal for task_spec in ledger.spec_of(pod).tasks}
+    # `deploy_progress` says for each task of the deploy plan whether it is done.
     has_more_to_deploy = not all(ledger.configs.deploy_progress(pod, ledger.target_id).values())
     for task in pod.tasks:
         if task.state is TaskState.GONE_BY_OPERATOR:
-            continue
+            continue  # the record of this task already says that the agent is gone
         has_reached_goal = task.goal_reached_under is not None
         if has_more_to_deploy or not has_reached_goal or goals.get(task.name) is Goal.RUNNING:
             return [task.id]
@@ -100,4 +106,5 @@ def _tasks_of_instance(ledger: Ledger, pod: Pod) -> list[str]:
 
 def _may_hold_unfenced_volume(ledger: Ledger, pod: Pod, task: Task) -> bool:
     """Return whether the container of a dead task may still have an unfenced volume mounted."""
+    # The `mount_state` of a dead task is None if no unmount remains to wait for.
     return task.mount_state is not None and bool(unfenced_volumes(ledger, pod, task))

@@ -16,7 +16,12 @@ What an update does depends on the owner of the task:
   task shows that the records are outdated, for example after a restore of ZooKeeper. It may have
   the newest data, and keeps running.
 
-`reconciler.py` decides when a reconciliation is due, and `kills.py` when a kill is due.
+`reconciler.py` decides when a reconciliation is due, and `kills.py` when a kill is due. A *round*
+is the reconciliation of all tasks, after each subscription and then periodically. The first round
+of a scheduler process also corrects stored times that lie in the future (`without_future_times`).
+
+Status updates also carry *stamps*. A stamp is an id and a counter on a volume, by which an executor
+notices a wrong directory or an older copy of the data. That finding is a *mismatch*.
 """
 
 from collections.abc import Iterable
@@ -107,6 +112,7 @@ class TaskTracker:
         self._is_subscribed = True
         self._reconciler.on_subscribed()
         self._begin_round(now)
+        # `observed.unrecorded` searches for running tasks and for volumes that the records lack.
         self._ledger.observed.unrecorded.on_subscribed(now)
 
     def on_disconnected(self) -> None:
@@ -129,10 +135,12 @@ class TaskTracker:
         self._reconciler.on_answer(task_id)
         if status.uuid and status.agent_id:
             self._outbox.send(Acknowledge(task_id, status.agent_id, status.uuid))
-        if ledger.observed.doubted_moves:  # the record of some move may be outdated
+        # A new scheduler keeps both copies of a move's data until it knows that the record of the
+        # move is current. This update may prove that.
+        if ledger.observed.doubted_moves:
             end_doubt_if_not_switched(ledger, status)
 
-        owner = ledger.owner_of(task_id)
+        owner = ledger.owner_of(task_id)  # an instance's name, a retired reservation's id, or None
         if task_id in ledger.index.move_by_transfer_task:
             self._on_transfer_status(status, now)
         elif owner is None:
@@ -145,12 +153,15 @@ class TaskTracker:
         return True
 
     def _on_instance_status(self, old_pod: Pod, status: TaskStatus, now: float) -> None:
+        """Compute the instance's new record, and store it if it differs from `old_pod`."""
         ledger = self._ledger
         available_at = partial(self._readiness.available_at, status)
         pod = pod_after_status(old_pod, status, ledger.spec_of, now, self._backoff, available_at)
         is_running = is_live_status(status)
         if is_running:
-            pod = after_live_status(ledger, pod, status.task_id)  # it may write to external volumes
+            # A live task may write to its external volumes (of a Docker or CSI driver). So this
+            # withdraws an operator's earlier confirmation that the task has stopped.
+            pod = after_live_status(ledger, pod, status.task_id)
         task = next(task for task in pod.tasks if task.id == status.task_id)
         # The record says that the task is dead, so a successor may be launched. Both must not run.
         if task.dead and is_running and self.kill(task.id, status.agent_id, now):
@@ -160,13 +171,15 @@ class TaskTracker:
         if pod is old_pod or pod == old_pod:
             return
         if ended_unnoticed(status):
-            # The agent no longer knows the task, so the records may be outdated. It is then not
-            # certain any more that retired volumes have only data that also exists elsewhere.
+            # The agent no longer knows the task, so the records may be an old copy. They mark some
+            # retired volumes as spare, because a move has copied their data, or because other
+            # instances have it. Drop these marks, because they may no longer be true.
             forget_move_copies(ledger, old_pod.name)
             forget_peer_copies(ledger, old_pod.type)
         store_changed_instance(ledger, self._outbox, old_pod, pod, task, status, now)
 
     def _on_retired_status(self, retired: Retired, status: TaskStatus, now: float) -> None:
+        """Update the record of a retired reservation, and kill the task if it still runs."""
         ledger = self._ledger
         old_pod = retired.former_record  # the record of the instance when it left the reservation
         pod = pod_after_status(old_pod, status, ledger.spec_of, now, self._backoff)
@@ -182,6 +195,7 @@ class TaskTracker:
             self.kill(status.task_id, status.agent_id, now)
 
     def _on_transfer_status(self, status: TaskStatus, now: float) -> None:
+        """Update the record of a move. Kill the task if it runs, but is not live in the record."""
         self._outbox.send(*apply_transfer_status(self._ledger, status, now))
         if is_live_status(status) and status.task_id not in live_transfer_ids(self._ledger):
             self.kill(status.task_id, status.agent_id, now)
@@ -202,6 +216,7 @@ class TaskTracker:
         # Only the master proves that the task runs now. An agent may repeat an old update.
         if is_live_status(status) and status.source == "SOURCE_MASTER":
             self._protect_instance_of_unrecorded_task(status.task_id)
+            # The task may also show that a move has got further than its record says.
             confirm_target_if_receiver(ledger, status)
             protect_target_if_switched(ledger, status)
 
@@ -217,14 +232,16 @@ class TaskTracker:
         )
         for length in range(2, len(name_parts)):
             instance = "-".join(name_parts[:length])
-            # The task may run on a volume that a move has left, which is then no mere old copy.
+            # The task may run on a volume that a move has left. So that volume must no longer be
+            # marked as a spare copy.
             forget_move_copies(ledger, instance)
             pod = ledger.pods.get(instance)
-            # Without a reservation, the instance's replicated volumes may be newer than the task.
-            # Their storage shows whether they were used.
+            # An instance without a reservation can only have replicated volumes (images in Ceph).
+            # These need no protection here, because Ceph itself shows whether they were used.
             if pod is None or pod.reservation is None:
                 continue
-            # The volumes may have data by now, so the work that prepares them is marked as done.
+            # The task may have written data. So the work that prepares new volumes, such as
+            # formatting them, is marked as done, and does not run again.
             warning = protect_outdated_instance(ledger, pod.name)
             if warning:
                 self._outbox.log(warning, warning=True)
@@ -232,7 +249,6 @@ class TaskTracker:
     def _with_newest_stamps(self, old_pod: Pod, pod: Pod, status: TaskStatus) -> Pod:
         """Remember the update's stamps, and return `pod` with them if they should be stored now.
 
-        A *stamp* is a counter on a volume, by which an executor notices an older copy of the data.
         Stamps change often. So they are stored only when the record changes anyway, or a task ends.
         """
         remember_status_stamps(self._ledger, pod.reservation, status)
@@ -274,7 +290,7 @@ class TaskTracker:
             self.kill(task_id, agent_id, now)
 
         self.reconcile(self._timed_reconciliation.due_tasks(now), now)
-        if self._instances_to_list:
+        if self._instances_to_list:  # a round has begun, and its list of tasks is incomplete
             self._list_tasks_for_round(now)
         elif self._reconciler.is_round_due(now):
             self._begin_round(now)
@@ -322,7 +338,7 @@ class TaskTracker:
         self._start_round(listed_task_ids, now)
 
     def _start_round(self, instance_task_ids: Iterable[str], now: float) -> None:
-        """Send an implicit reconciliation, and schedule the explicit one for all doubtful tasks.
+        """Send an implicit reconciliation, and schedule the explicit one for all known tasks.
 
         Only the implicit reconciliation shows tasks that the records lack, but Mesos does not mark
         its end. So while the scheduler searches for such tasks, it also asks for a made-up task.
@@ -337,8 +353,8 @@ class TaskTracker:
             task_ids.append(made_up_task_id)
 
         # With many tasks, the explicit reconciliation first waits for the answers to the implicit
-        # one. Otherwise the master would answer twice for each task. The made-up task does
-        # not wait.
+        # one. Otherwise the master would answer twice for each task. The question for the made-up
+        # task is then sent separately, so that the end of the search is not delayed.
         has_many_tasks = len(task_ids) > SLICE
         self._reconciler.start(task_ids, now, after=FIRST_DELAY if has_many_tasks else 0.0)
         self._outbox.send(Reconcile(()))

@@ -7,9 +7,9 @@ digests are equal, the move *switches*: the instance gets the target, and starts
 
 The target of a failed move has only a partial copy, and is normally destroyed. But the scheduler's
 records may have been restored from an older copy, and lack a switch that has happened. The target
-then has the newest data. So a move with a target that a new scheduler loads is *doubted*
-(`ledger.observed.doubted`), and its target is kept, until an update shows that its record is
-current.
+then has the newest data. So a new scheduler *doubts* each move with a target that it finds in the
+records (`ledger.observed.doubted_moves`). The target of a doubted move is kept, until a status
+update shows that the move has not switched.
 
 `tracker.py` calls this module.
 """
@@ -59,7 +59,7 @@ def apply_transfer_status(ledger: Ledger, status: TaskStatus, now: float) -> lis
     volumes.
     """
     old_move = ledger.moves[ledger.index.move_by_transfer_task[status.task_id]]
-    assert old_move.session is not None
+    assert old_move.session is not None  # a session is one pair of a receiver and a sender
     move = _move_after_status(old_move, status, now)
     is_receiver = status.task_id == old_move.session.receiver.id
     if is_receiver and move.target is not None:
@@ -76,6 +76,7 @@ def apply_transfer_status(ledger: Ledger, status: TaskStatus, now: float) -> lis
         pod_with_stamps = pod_with_reported_stamps(ledger, pod)
         if pod_with_stamps is not pod:
             ledger.put_pod(pod_with_stamps)
+    # A mismatch means that the sender has found another stamp on a volume than was expected.
     return list(record_mismatches(ledger, pod.name, status, now))
 
 
@@ -88,15 +89,16 @@ def _move_after_status(move: Move, status: TaskStatus, now: float) -> Move:
     size = move.size
     if old_task is move.session.receiver:
         if status.signs.mismatches:
-            # The target has an unexpected stamp. It is kept, like a target that has other files.
+            # The receiver has found an unexpected stamp, so the target may have other data. The
+            # fault NOT_EMPTY, which is meant for a target with unknown files, keeps the target.
             task = replace(task, fault=NOT_EMPTY)
         if target is not None and proves_volumes_exist(status):
-            target = target.after_launch()
-    elif task.digest:
+            target = target.after_launch()  # marks its volumes as existing
+    elif task.digest:  # the sender has finished, and its proof has the size of the data
         proof = proof_in(task.message)
         if proof is not None:
             size = proof.size
-    # Each of these ends shows that the receiver has accepted the target, and has got data for it.
+    # Data has reached the target if a task has finished, the target got full, or the copy differs.
     has_sent_data = task.state is TaskState.FINISHED or task.fault in (TARGET_FULL, DIFFERENT)
     return replace(
         move,
@@ -124,6 +126,7 @@ def _task_after_status(task: TransferTask, status: TaskStatus, now: float) -> Tr
 
     proof = proof_in(status.message) if task.state is TaskState.FINISHED else None
     fault = fault_in(status.message) if task.state is TaskState.FAILED else None
+    # The executor may have refused the task because it could not encrypt or unlock a volume.
     refusal = next((sign.value for sign in ENCRYPTION_REFUSALS if sign in status.signs), "")
     message = fault.text if fault else status.message
     return replace(
@@ -138,10 +141,12 @@ def _task_after_status(task: TransferTask, status: TaskStatus, now: float) -> Tr
 
 
 def confirm_target_if_receiver(ledger: Ledger, status: TaskStatus) -> None:
-    """Mark a move's target as existing if this running task, which no record has, is its receiver.
+    """Mark a move's target as existing (`confirmed`) if this running task is its receiver.
 
-    No offer has the target while the receiver uses it. Without this mark, the scheduler would
-    conclude that its RESERVE was lost, and would reserve the target a second time.
+    The update is about a task that the records lack, so the task is recognized by its id.
+
+    Mesos does not offer the target while the receiver uses it. Without the mark, the scheduler
+    would conclude that its RESERVE was lost, and would reserve the target a second time.
     """
     for move in list(ledger.moves.values()):
         target = move.target
@@ -153,10 +158,13 @@ def confirm_target_if_receiver(ledger: Ledger, status: TaskStatus) -> None:
 
 
 def protect_target_if_switched(ledger: Ledger, status: TaskStatus) -> None:
-    """Doubt a move for good if this task, which no record has, runs its instance on its target.
+    """Doubt a move for good if its instance already runs on the target's agent.
 
-    The move has then switched since the records were saved. The doubt gets an empty set of tasks
-    whose updates can end it. An agent that has lost power repeats the last update of a transfer
+    The update is about a running task that the records lack. If it is a task of the moving
+    instance, the move has switched after the records were saved.
+
+    A doubt normally lists the tasks whose updates can end it. Here that list becomes empty, because
+    such an update could mislead: an agent that has lost power repeats the last update of a transfer
     task, even if the switch has followed that update.
     """
     for move in ledger.moves.values():

@@ -3,11 +3,13 @@
 An executor reports the state of its volumes once a minute. A fault often makes the task crash, and
 then no executor is left to report the fault. So the record of a volume keeps two facts:
 
-- `fault`: the file system is read-only, or has I/O errors.
-- `vanished`: the volume's directory is gone, or was exchanged for another one, for example because
-  a disk is not mounted. Each launch then names the volume, and the executor starts no task on the
-  empty directory. Otherwise a database would start without its data. The fault ends when an
-  executor finds files there again, or the volume's *stamp* (an attribute with the volume's id).
+- `fault`: None, or the kind of a fault and since when it has lasted. The file system is read-only,
+  or has I/O errors.
+- `vanished`: None, or since when the volume's directory is gone or is not the original one. For
+  example, a disk is not mounted, and an empty directory has taken its place. A database must not
+  start there without its data. So each launch informs the executor of the vanished volume, and the
+  executor starts no task while the directory is empty. The fault ends when an executor finds files
+  there again, or finds the volume's *stamp* (an attribute with the volume's id).
 
 `reports.py` passes the reports to this module, and `consequences.py` the failed launches.
 """
@@ -24,7 +26,8 @@ def record_reported_fault(
     ledger: Ledger, instance: str, volume: Volume, state: VolumeState, now: float
 ) -> Volume:
     """Store the beginning or the end of a fault that a report shows. Return the volume's record."""
-    fault_since = now - state.fault_for
+    fault_since = now - state.fault_for  # `fault_for` is the age of the fault in seconds
+    # First `vanished`, and only if that has not changed, `fault`.
     if state.fault == VANISHED:
         if volume.vanished is None:
             return store_volume(ledger, instance, replace(volume, vanished=fault_since))
@@ -48,7 +51,8 @@ def _kind_to_store(reported_fault: str) -> str | None:
     """Return the kind for `Volume.fault`; None for no fault, a full disk or a vanished volume."""
     if not reported_fault or reported_fault in (NO_SPACE, VANISHED):
         return None
-    return READ_ONLY if reported_fault == DENIED else reported_fault  # stored as the same kind
+    # A write without permission (DENIED) is stored like a write to a read-only file system.
+    return READ_ONLY if reported_fault == DENIED else reported_fault
 
 
 def record_missing_volume(ledger: Ledger, instance: str, path: str, now: float) -> None:

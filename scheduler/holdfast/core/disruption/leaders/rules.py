@@ -12,7 +12,12 @@ little as possible:
 3. The leader tries a switchover before it stops.
 
 No rule waits for ever. If the leader stays unknown, or a switchover fails, the instance stops like
-any other. `max-unavailable` and the service's disruption check still protect the data.
+any other. `max-unavailable` and the service's disruption check (a URL or shell command that must
+approve each stop) still protect the data.
+
+The possible successors of a leader are rated. A FIT instance is healthy and has confirmed that it
+follows the leader. STOPS_LATER means the same for an instance that will soon stop itself.
+NOT_YET_FOLLOWING is a healthy instance that has not confirmed that yet.
 """
 
 from collections.abc import Collection, Container, Iterator, Mapping, Sequence
@@ -101,8 +106,8 @@ class LeaderRules:
     def why_leader_stops_last(self, pod: Pod, due_to_stop: Collection[str]) -> str | None:
         """Make a leader wait for the followers among `due_to_stop`, which stop for the same reason.
 
-        The leader has the highest weight, an instance that only claims to lead has a lower weight,
-        and followers have none. An instance waits for all instances with a lower weight.
+        The order is given by *weights*: 2 for the leader, 1 for another instance that claims to
+        lead, and 0 for a follower. An instance waits for all instances with a lower weight.
         """
         weights = self.current_roles.stop_weights
         own_weight = weights.get(pod.name, 0)
@@ -129,6 +134,7 @@ class LeaderRules:
     ) -> WaitReason | None:
         """Make the stop wait for a while if the leader is unknown: it may be this instance."""
         for endpoint, role in self._affected_endpoints(pod, task_names):
+            # `role.doubt` says why the leader is unknown, and `role.since` since when it has been.
             deadline = role.since + ROLE_SECONDS
             if role.doubt and now < deadline:
                 text = (
@@ -150,7 +156,10 @@ class LeaderRules:
         """Begin a switchover if the instance leads, and another instance can take the lead.
 
         `cause` is the reason of the stop. `stopping` are the instances that stop at the same time.
-        A successor that will stop soon itself is chosen only if there is no better one.
+
+        The candidates are the FIT instances. If there are none, the leader first waits briefly for
+        an instance to confirm that it follows. Then it takes the instances that will soon stop
+        themselves. Without any candidate, it stops without a switchover.
         """
         for endpoint, role in self._affected_endpoints(pod, task_names):
             if role.leader != pod.name or not self._may_try_switchover(pod, endpoint, now):
@@ -191,9 +200,11 @@ class LeaderRules:
         for earlier in self._ledger.switchovers:
             if earlier.endpoint != endpoint.name or earlier.task not in task_ids:
                 continue
-            # `before` is empty for an operator's switchover. A `missed` switchover timed out
-            # during a change of the scheduler. Neither counts as a try.
-            was_try_before_stop = earlier.before and not earlier.missed
+            # Two kinds of switchover do not count as a try: one that an operator has asked for,
+            # which has no stop reason, and one that was `missed`, because it timed out while
+            # another scheduler took over.
+            stop_reason = earlier.before
+            was_try_before_stop = stop_reason and not earlier.missed
             if was_try_before_stop and abs(now - earlier.began) < RETRY_SECONDS + earlier.timeout:
                 return False
         return True
@@ -221,7 +232,11 @@ class LeaderRules:
         """Begin the switchover that an operator wants, and return the outcome and the message.
 
         `is_reconciled` means that the states of all tasks are current. `update_continues` means
-        that an unfinished update goes on by itself. Raise NotFound or Conflict to refuse.
+        that an unfinished update goes on by itself.
+
+        The outcome is UNCHANGED if the same switchover is under way, or the named successor leads
+        already. Raise NotFound for an unknown endpoint or successor. Raise Conflict if another
+        switchover is under way, the leader is unknown or unusable, or no candidate is fit.
         """
         endpoint, role = self._find_endpoint(command.target)
         successor = command.to  # "" leaves the choice to the scheduler
@@ -287,6 +302,7 @@ class LeaderRules:
                 f" {UNCHANGED}. Type `holdfast status`"
             )
         pod = self._ledger.pods[leader]
+        # EXEC is the executor's ability to run a shell command in a task. Old executors lack it.
         if missing_features := release_of(pod.executor).lacks([EXEC]):
             raise Conflict(
                 f"{UNCHANGED}, because {describe_missing_features(pod, missing_features)}"

@@ -94,7 +94,9 @@ class Successors:
 
     def _why_stopping(self, pod: Pod, stopping: Collection[str]) -> str:
         """Return why the instance is stopping, is paused or is in maintenance; otherwise ""."""
-        # It is harmless if only the task of a plan is being killed, such as a backup task.
+        # `why_blocked` describes an operation on the instance that conflicts with a switchover: a
+        # stop, a pause or maintenance. A stop is harmless if it only kills the task of a plan, such
+        # as a backup task.
         harmless = () if pod.stops_serving else (Activity.STOP,)
         why = why_blocked(self._ledger, Activity.SWITCHOVER, pod.name, ignored=harmless, subject="")
         if why:
@@ -118,13 +120,15 @@ class Successors:
     def _rate_healthy_follower(self, pod: Pod) -> SuccessorRating:
         """Return STOPS_LATER if an operation will stop the instance soon, and otherwise FIT."""
         ledger = self._ledger
-        # An update counts as under way for all instances, also for those that it has finished. So
-        # it is ignored here, and tested for this instance below.
+        # AVOID selects the operations that will stop the instance soon, such as a move or a pending
+        # restart. An update is one of them, but counts as under way even for the instances that it
+        # has finished. So it is ignored here, and tested for this instance below.
         why = why_blocked(
             ledger, Activity.SWITCHOVER, pod.name, AVOID, ignored=[Activity.UPDATE], subject=""
         )
         if why:
             return SuccessorRating(Fitness.STOPS_LATER, why.lstrip())
+        # The *target* is the version of svc.yml that the service is to run.
         equals_target = ledger.comparison_with_target(pod.type)
         is_updating = ledger.deployed_config_id != ledger.target_id
         is_outdated = is_updating and not equals_target(pod.launched_with)

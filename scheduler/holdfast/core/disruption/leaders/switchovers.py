@@ -3,11 +3,12 @@
 The *leader* is the instance that accepts the service's writes. An endpoint in svc.yml may define a
 `switchover`: a shell command that runs inside the leader's task, and gets the *candidates* for the
 lead as variables. The scheduler regularly asks each instance whether it leads. The summary of those
-answers is the *role* of the endpoint.
+answers is the *role* of the endpoint. `role.leader` is None unless exactly one instance leads.
 
 The exit code of the shell command proves nothing. A switchover is done when a candidate says that
 it leads, and the former leader has given up the lead. A switchover is stored in the *ledger* (the
 records of the service) before its shell command is sent, so the next scheduler can continue it.
+In that record, `former` is the instance that gives up the lead, and `task` is its leading task.
 
 `rules.py` decides when to begin a switchover. Times are seconds since the epoch.
 """
@@ -157,13 +158,19 @@ class Switchovers:
 
         uses_switchovers = any(endpoint.switchover for endpoint in endpoints.values())
         if not uses_switchovers and not self._progress:
-            # Remove the history, so that earlier releases of Holdfast can read the records again.
+            # Releases of Holdfast without switchovers refuse to open records that have any. svc.yml
+            # no longer uses the feature, so remove the history, which allows a downgrade again.
             self._ledger.put_switchovers(())
 
     def _end_if_decided(
         self, switchover: Switchover, progress: SwitchoverProgress, role: EndpointRole, now: float
     ) -> bool:
-        """End the switchover if its result is known, and return whether it has ended."""
+        """End the switchover if its result is known, and return whether it has ended.
+
+        1. While the shell command runs and has time left, there is no result.
+        2. It is done if a candidate leads, and the former leader has given up the lead.
+        3. Otherwise it has failed, or goes on, as `_has_failed` decides.
+        """
         # abs(): the clock of the scheduler that began the switchover may have been ahead.
         has_timed_out = abs(now - switchover.began) >= switchover.timeout
         if progress.is_command_running and not has_timed_out:
@@ -179,7 +186,8 @@ class Switchovers:
             return False
         why = _why_failed(switchover, progress)
         text = f"the switchover of {switchover.endpoint} has failed: {why}"
-        # A missed switchover does not count as a try, so the leader may be asked again soon.
+        # If this scheduler has taken over and never sent the command, the switchover is `missed`.
+        # That does not count as the leader's one try before a stop, so it may be asked again soon.
         switchover = replace(switchover, missed=not progress.sent)
         self._end(switchover, role.leader, f"{text}. {_describe_leader(switchover, role)}", now)
         return True
@@ -204,7 +212,11 @@ class Switchovers:
         find_candidates: FindCandidates,
         now: float,
     ) -> None:
-        """Send the shell command again, because it has ended together with the former scheduler."""
+        """Send the shell command of a switchover that this scheduler has found in the records.
+
+        The first run of the command has ended together with the former scheduler. It is repeated
+        only if the same task still leads, and one of the original candidates can still take over.
+        """
         task = self.current_roles.task_of(switchover.former, endpoint)
         is_same_task = task is not None and task.id == switchover.task
         if role.leader != switchover.former or not is_same_task:
@@ -279,9 +291,10 @@ def _has_failed(
         return True  # the shell command has failed, and has changed nothing
     if not has_timed_out:
         return False
-    # A new scheduler first waits for answers, because the switchover may have succeeded.
     if progress.sent or role.leader is not None:
         return True
+    # This scheduler has just taken over, and does not know the leader yet. It first waits for the
+    # instances' answers, because the switchover may have succeeded.
     return now - progress.since >= FIRST_ANSWERS_SECONDS
 
 
