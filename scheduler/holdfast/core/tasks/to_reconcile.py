@@ -27,9 +27,8 @@ def tasks_of_instances(ledger: Ledger, instances: Iterable[str]) -> list[str]:
     """Return the ids of the tasks to reconcile for the pod instances with these names."""
     task_ids: list[str] = []
     for instance in instances:
-        pod = ledger.pods.get(instance)
-        if pod is not None:
-            task_ids += _tasks_of_instance(ledger, pod)
+        if instance in ledger.pods:
+            task_ids += _tasks_of_instance(ledger, ledger.pods[instance])
     return task_ids
 
 

@@ -363,9 +363,9 @@ class TaskTracker:
 
     def _correct_future_times(self, instances: Iterable[str], now: float) -> None:
         for instance in instances:
-            pod = self._ledger.pods.get(instance)
-            if pod is None:
+            if instance not in self._ledger.pods:
                 continue
+            pod = self._ledger.pods[instance]
             corrected_pod = without_future_times(pod, now, self._backoff.most)
             if corrected_pod is not pod:
                 self._ledger.put_pod(corrected_pod)
