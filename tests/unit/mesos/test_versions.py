@@ -61,7 +61,7 @@ CALL = re.compile(
 def launches() -> list[Json]:
     """Return the operations with which the core launches `every_key.yml`."""
     isolators = "filesystem/linux docker/runtime docker/volume volume/csi namespaces/ipc"
-    isolation = frozenset({*isolators.split(), "linux/seccomp", "posix/rlimits"})
+    isolation = frozenset({*isolators.split(), "linux/seccomp", "posix/rlimits", "cgroups/all"})
     features = AgentFeatures("linux", isolation, frozenset({"docker"}), True, (1, 11, 0))
     world = World(SERVICE)
     world.agents["agent-1"].gpus = 1

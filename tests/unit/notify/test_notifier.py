@@ -123,7 +123,7 @@ def test_without_a_master_nothing_is_said_to_be_well_again() -> None:
 
 def test_what_an_operator_stopped_or_uninstalls_is_no_failure() -> None:
     process = Process(MemoryStore())
-    paused = lost("etcd-0", paused={"etcd-0": frozenset({"member"})}, verdicts={})
+    paused = lost("etcd-0", paused={"etcd-0": frozenset({"member"})}, recovery_decisions={})
     assert not process.run(paused, 100, 900)
     assert not process.run(lost("etcd-0", uninstalling=Uninstalling(NOW)), 900, 1900)
 
