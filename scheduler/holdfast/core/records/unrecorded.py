@@ -91,6 +91,8 @@ class UnrecordedSearch:
         """
         self.tasks: dict[str, str] = {}
         """The agent id of each running task that no record has, by task id."""
+        self.confirmed_by_master: set[str] = set()
+        """The ids of those tasks that the master itself has reported as running."""
         self._ended_tasks: dict[str, _EndedTask] = {}
         """The unrecorded tasks that have ended recently, by task id."""
         self._found_unrecorded = False
@@ -174,6 +176,7 @@ class UnrecordedSearch:
             self._found_unrecorded = True
         elif status.state in DEAD_STATES and task_id in self.tasks:
             self._ended_tasks[task_id] = _EndedTask(self.tasks.pop(task_id), now)
+            self.confirmed_by_master.discard(task_id)
             yield Log(f"{task_id}, which no record knew, has ended")
 
     # -- the progress of the search ---------------------------------------------------------------

@@ -14,13 +14,26 @@ agent when Mesos reports the failure of an agent or of an executor.
 
 from collections.abc import Iterable, Iterator
 
+from holdfast.core.instances.ownership import is_ours
 from holdfast.core.records.external_writers import unfenced_volumes
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.task_records import DEAD_STATES, Task
+from holdfast.core.records.unrecorded import MADE_UP_AGENT_ID
 from holdfast.core.tasks.transfers import live_transfer_ids
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal
+
+_PROBE_SUFFIX = "__agent-probe"
+"""The end of the id of a made-up task. The id begins as that of a task of the instance does."""
+
+
+def agent_of_probe(ledger: Ledger, task_id: str) -> str | None:
+    """Return the agent that the made-up task asks about, or None for any other task."""
+    if not task_id.endswith(_PROBE_SUFFIX):
+        return None
+    pod = ledger.pods.get(task_id.removeprefix(ledger.task_prefix).removesuffix(_PROBE_SUFFIX))
+    return pod.reservation.agent_id if pod and pod.reservation else MADE_UP_AGENT_ID
 
 
 def tasks_of_instances(ledger: Ledger, instances: Iterable[str]) -> list[str]:
@@ -79,6 +92,7 @@ def _tasks_of_instance(ledger: Ledger, pod: Pod) -> list[str]:
     1. Some tasks are not dead: all of these.
     2. A dead task may still have an unfenced volume mounted: that task.
     3. The instance must start again on its agent: one dead task, to learn if the agent is gone.
+       If it has no task on record, as after an adoption or a rebuild, a made-up task serves.
     """
     task_ids = [task.id for task in pod.tasks if task.state not in DEAD_STATES]
     if task_ids:
@@ -86,8 +100,10 @@ def _tasks_of_instance(ledger: Ledger, pod: Pod) -> list[str]:
     for task in pod.tasks:
         if _may_hold_unfenced_volume(ledger, pod, task):
             return [task.id]
-    if not pod.tasks or pod.reservation is None:
+    if pod.reservation is None or not is_ours(pod):
         return []
+    if not pod.tasks:
+        return [f"{ledger.task_prefix}{pod.name}{_PROBE_SUFFIX}"]
 
     # The instance needs its agent if one of its tasks must run again. It also needs its agent if
     # all tasks have finished, but the deploy plan has more to launch there.

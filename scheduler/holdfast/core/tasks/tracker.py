@@ -50,7 +50,11 @@ from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.tasks.reconciler import FIRST_DELAY, Reconciler
 from holdfast.core.tasks.status import CrashBackoff, pod_after_status
 from holdfast.core.tasks.timed_reconciliation import TimedReconciliation
-from holdfast.core.tasks.to_reconcile import tasks_of_instances, tasks_outside_instances
+from holdfast.core.tasks.to_reconcile import (
+    agent_of_probe,
+    tasks_of_instances,
+    tasks_outside_instances,
+)
 from holdfast.core.tasks.transfers import (
     apply_transfer_status,
     confirm_target_if_receiver,
@@ -227,6 +231,11 @@ class TaskTracker:
         hyphens, so each possible name is tried.
         """
         ledger = self._ledger
+        # Each reconciliation reports the task again. By then this scheduler may have given the
+        # instance new volumes, for example for a restore, and their record is not outdated.
+        if task_id in ledger.observed.unrecorded.confirmed_by_master:
+            return
+        ledger.observed.unrecorded.confirmed_by_master.add(task_id)
         name_parts = (
             task_id.removeprefix(ledger.task_prefix).removeprefix(TRANSFER_PREFIX).split("-")
         )
@@ -308,7 +317,11 @@ class TaskTracker:
         """Return the agent id for the reconciliation of a task; None if it is not known."""
         if task_id == self._ledger.sentinel_task_id:  # the made-up task of `_start_round`
             return MADE_UP_AGENT_ID
-        return self._ledger.agent_of(task_id) or self._ledger.observed.unrecorded.tasks.get(task_id)
+        return (
+            self._ledger.agent_of(task_id)
+            or self._ledger.observed.unrecorded.tasks.get(task_id)
+            or agent_of_probe(self._ledger, task_id)
+        )
 
     # -- rounds: the reconciliation of all tasks --------------------------------------------------
 

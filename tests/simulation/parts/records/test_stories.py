@@ -196,3 +196,19 @@ def test_a_rebuild_amid_a_replacement_says_its_doubt_and_keeps_the_newer_volume(
     (lacking,) = briefly(301170, faults, 30.0, "records").judge.violations
     assert lacking.startswith("WRITES")
     assert lacking.split()[-1] in kept
+
+
+@pytest.mark.slow
+def test_a_task_that_the_records_lack_does_not_end_a_restore_that_began_after_it_was_found():
+    """The receiver of a forgotten move still runs, and the update begins a reconciliation."""
+    faults = (
+        "70:back-up/restore_records:7553,70:reserved/backup_restore:4519,70:restore/scale:5026,"
+        "73.82:backup_now:1462,74.03:copy_records:7256,80.87:clone:7646,84.72:start_empty:5621,"
+        "89.25:pod_move:582,122.22:restore_records:5955,132.45:backup_restore:6709,"
+        "139.86:original_off:3363"
+    )
+    world = briefly(881, faults, 60.0, "mixed")
+    assert not world.judge.violations
+    assert any("receiver" in line and "no record knows it" in line for line in world.trace)
+    assert "a server on restored data" in world.seen
+    assert not any("its restore count as done" in line for line in world.trace)
