@@ -96,6 +96,15 @@ def failing_restore(view: View, name: str) -> FailingRestore | None:
     return FailingRestore(f"{cause}. {advice}", tuple(ways_out), problem.lasting, cause)
 
 
+def unrestorable_backup_id(pod: Pod) -> str | None:
+    """Return the id of the backup whose restore has failed for good in this record, if any."""
+    task = pod.task(pod.restore_task) if pod.restore_task else None
+    if pod.restore_source is None or task is None or task.last_failure is None:
+        return None
+    is_permanent = failure_code_of(task.last_failure.backup_failure_code) in PERMANENT_FAILURES
+    return pod.restore_source.snapshot if is_permanent else None
+
+
 def _missing_backup_problem(view: View, pod: Pod, restore_task: str) -> _RestoreProblem | None:
     """Return the problem if the backup is not known, or svc.yml no longer says how to read it."""
     source = pod.restore_source

@@ -55,7 +55,7 @@ def _running_condition(run: DrillRun) -> Condition:
 def _not_undone_condition(run: DrillRun) -> Condition:
     """Return the condition of a run whose fault may still be in effect."""
     failure = next(failure for failure in run.failures if failure.check is DrillCheck.UNDONE)
-    text = f"the drill {run.name}: {failure.text}"
+    text = f"the drill {run.name}: {failure.text}. Then type `holdfast drill dismiss {run.name}`"
     return make_condition(
         ConditionCode.DRILL_NOT_UNDONE, _subject(run), failure.at, text, _report_command(run)
     )
@@ -67,7 +67,10 @@ def _failed_condition(run: DrillRun) -> Condition:
     code = ConditionCode.DRILL_LOST_WRITES if run.lost else ConditionCode.DRILL_FAILED
     # The data is checked last. If writes are lost or unreadable, that failure matters most.
     failure = run.failures[-1] if run.lacks_writes else run.failures[0]
-    text = f"the drill {run.name} has failed: {failure.text}"
+    text = (
+        f"the drill {run.name} has failed: {failure.text}. To end this warning,"
+        f" type `holdfast drill dismiss {run.name}`"
+    )
     return make_condition(
         code, _subject(run), run.ended_at or run.began, text, _report_command(run)
     )

@@ -29,6 +29,7 @@ from holdfast.core.progress.moves import (
     move_title,
     volumes_retired_by,
 )
+from holdfast.core.records.move_doubt import why_doubt_blocks_start
 from holdfast.core.records.moves import (
     DEFAULT_MAX_PAUSE,
     ENDED_MOVE_PHASES,
@@ -70,6 +71,8 @@ def of_moves(view: View, instance_conditions: Collection[Condition]) -> Iterator
     }
     for name, move in view.moves.items():
         is_down = name in not_serving
+        if move.phase in ENDED_MOVE_PHASES and is_down and name in view.doubted_moves:
+            yield from _of_doubted_move(view, move)
         if move.phase is MovePhase.FAILED:
             yield from _of_failed_move(view, move)
         elif move.phase is MovePhase.SWITCHED and is_down:
@@ -84,6 +87,15 @@ def _under_way_condition(view: View, move: Move) -> Condition:
     requested_at = move.ordered
     text = f"the {move_title(move)} is under way"
     return _move_condition(view, move, ConditionCode.MOVING, requested_at, text, "")
+
+
+def _of_doubted_move(view: View, move: Move) -> Iterator[Condition]:
+    """Yield a condition if the instance stays down because its move may have switched after all."""
+    pod = view.pods.get(move.pod)
+    if pod is not None and (why := why_doubt_blocks_start(pod, move)):
+        text = f"{move.pod} does not start: {why}"
+        command = f"holdfast explain {move.pod}"
+        yield _move_condition(view, move, ConditionCode.MOVE_BLOCKED, move.since, text, command)
 
 
 def _of_failed_move(view: View, move: Move) -> Iterator[Condition]:
@@ -111,6 +123,8 @@ def _retry_command(view: View, move: Move) -> str:
         # `to` is the target that the operator has named, or "" if the scheduler chooses.
         if move.to and not is_target_forbidden_by_policy:
             command += f" --to {move.to}"
+            if move.to == move.source_host and not move.storage:
+                command += " --recopy"  # Otherwise the instance may count as being there already.
         if move.storage:
             command += f" --storage {move.storage}"
     if move.limit:  # in bytes per second

@@ -99,6 +99,8 @@ def _of_refused_definition(view: View) -> Iterator[Condition]:
     if view.definition_errors and next_decommission_step(view) is not None:
         text += ". An update that only waits for a removal then begins by itself"
         command = f"holdfast plan show {DECOMMISSION}"
+    else:
+        text += ". Correct the file, or undo the change"
     yield make_condition(
         ConditionCode.DEFINITION_REFUSED, DEFINITION, view.core_started_at, text, command
     )

@@ -21,12 +21,17 @@ def why_move_blocks_start(ledger: Ledger, name: str) -> str | None:
     """Return why the instance `name` must not start on the source of its move; None if it may."""
     if name not in ledger.observed.doubted_moves or ledger.uninstalling is not None:
         return None
-    move = ledger.moves.get(name)
+    pod = ledger.pods.get(name)
+    return why_doubt_blocks_start(pod, ledger.moves.get(name)) if pod is not None else None
+
+
+def why_doubt_blocks_start(pod: Pod, move: Move | None) -> str | None:
+    """Return the same for an instance whose `move` is known to be doubted."""
     if move is None or move.target is None or not move.target.volumes:
         return None
-    pod = ledger.pods.get(name)
-    if pod is None or not _has_source_volumes(pod, move):
+    if not _has_source_volumes(pod, move):
         return None
+    name = pod.name
     volume_id = move.target.volumes[0].id
     return (
         f"volume {volume_id} on {move.target.hostname} was made for a move of {name}, and has its"

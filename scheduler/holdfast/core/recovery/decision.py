@@ -44,9 +44,6 @@ OFFER_SECONDS = 60
 WAITS_FOR_DUPLICATE = "while another host offers its volumes"
 """The end of a message that says why an instance is not replaced yet."""
 
-_STARTS_EMPTY = "starts it elsewhere with an EMPTY volume"
-"""The part of a message that says what a replacement does."""
-
 _RESTARTS_IN_PLACE = "it restarts there, where its data is, when that agent's offer arrives"
 """The part of a message about an instance that is down on a reachable agent."""
 
@@ -484,9 +481,10 @@ def _explain_drain(instance: str, spec: PodSpec, inputs: RecoveryInputs) -> str:
     """Return the reason for an instance on a drained agent, with the alternative to waiting."""
     if instance in inputs.writers:
         alternative = f"But {inputs.writers[instance]}"
+    elif effect := _describe_harmless_replacement(spec, inputs):
+        alternative = f"{replace_command(instance, spec.disruption_check is not None)} {effect}"
     else:
-        command = replace_command(instance, spec.disruption_check is not None)
-        alternative = f"{command} {_describe_replacement(spec, inputs)}"
+        alternative = f"If the agent stays away for long, {RECOVER_HINT}"
     # If the message also names a host with a duplicate, "there" would be ambiguous.
     where = f"on {inputs.failures[instance].host}" if instance in inputs.duplicates else "there"
     return (
@@ -495,13 +493,13 @@ def _explain_drain(instance: str, spec: PodSpec, inputs: RecoveryInputs) -> str:
     )
 
 
-def _describe_replacement(spec: PodSpec, inputs: RecoveryInputs) -> str:
-    """Return what a replacement means for the data of an instance of this pod type."""
+def _describe_harmless_replacement(spec: PodSpec, inputs: RecoveryInputs) -> str | None:
+    """Return what a replacement does to an instance of this pod type; None if it may lose data."""
     if not spec.volume_paths and spec.external_volumes:
         return "starts it elsewhere, with the same external volumes"
     if not spec.volume_paths:
         return "starts it elsewhere, as it has no volumes"
     others_have_copies = why_may_be_only_copy(spec, inputs.serving.get(spec.type, 0)) is None
     if others_have_copies:
-        return f"{_STARTS_EMPTY}, which the others fill with their data"
-    return _STARTS_EMPTY
+        return "starts it elsewhere with an EMPTY volume, which the others fill with their data"
+    return None

@@ -139,8 +139,8 @@ def test_it_is_told_whether_the_others_have_the_data_of_one_that_is_replaced() -
         drained = replace(HIDDEN, cause=FailureCause.DRAINED)
         situation = RecoveryInputs({"db-0": drained}, serving={"db": serving})
         told = decide_recovery("db-0", spec, situation).reason
-        assert "EMPTY volume" in told
-        assert ("which the others fill" in told) == others_fill
+        assert ("EMPTY volume, which the others fill" in told) == others_fill
+        assert ("pod replace" in told, "holdfast recover" in told) == (others_fill, not others_fill)
 
 
 def test_an_agent_marked_gone_is_replaced_at_once_whatever_the_policy() -> None:

@@ -20,9 +20,10 @@ has no command. The code reads the view, a snapshot of the service's state.
 
 from collections.abc import Iterator
 from functools import cached_property
+from itertools import takewhile
 from typing import NamedTuple
 
-from holdfast.core.backups.failing_restores import volume_before_restore
+from holdfast.core.backups.failing_restores import unrestorable_backup_id, volume_before_restore
 from holdfast.core.conditions.damaged_volumes import last_good_snapshot
 from holdfast.core.conditions.remedies.faults import FAILURES_THAT_DATA_MAY_CAUSE
 from holdfast.core.conditions.remedies.remedy import NO_DATA, Remedy, RemedyKind
@@ -49,6 +50,13 @@ from holdfast_executor.contract.volume_use import NO_SPACE
 _RETIRED_FOR_OLDER_DATA = (CauseCode.FROM_BACKUP, CauseCode.VOLUME_RESTORED, CauseCode.ALL_RETURNED)
 """The reasons for a retirement in which an operator has chosen older data over this volume. The
 volume may therefore contain an accident, such as a dropped table."""
+
+_SEARCH_FOR_BACKUP = Remedy(
+    RemedyKind.BY_HAND,
+    "If `holdfast backup list` has another backup, restore that one instead",
+    data_until=0.0,
+)
+"""The age of that backup is unknown. The time 0 ranks below all known data, and above NO_DATA."""
 
 
 class _LastBackup(NamedTuple):
@@ -94,7 +102,12 @@ class EarlierData:
         spec = self._view.service.pod(pod.type)
         if volume_id := volume_before_restore(self._view, pod, spec):
             yield self._undo_restore(pod, spec, volume_id)
-        yield self._restore_another_backup(pod, spec)
+        # `restore_source` is the backup that fills the volumes, and `snapshot` is its id.
+        if pod.restore_source is None and _share_their_data(spec):
+            yield _SEARCH_FOR_BACKUP  # Another instance restores the backup, and fills this one.
+        else:
+            failing_id = pod.restore_source.snapshot if pod.restore_source else ""
+            yield self._restore_older_backup(pod, spec, failing_id)
 
     def _undo_restore(self, pod: Pod, spec: PodSpec, volume_id: str) -> Remedy:
         """Return the remedy that goes back to the volume from before the restore."""
@@ -205,6 +218,9 @@ class EarlierData:
         if backup is None:
             return
         target = _restore_target(pod, spec)
+        if failed_id := self._failed_newest_backup(target):
+            yield self._restore_older_backup(pod, spec, failed_id)
+            return
         text = f"{_restore_phrase(spec)} the backup from {self._age(backup.began)} ago"
         # With `latest`, the command chooses from the repository, and can skip a damaged backup.
         arguments: tuple[str, ...] = ("restore", f"latest:{target}")
@@ -244,7 +260,19 @@ class EarlierData:
                 candidates.append(_LastBackup(began, backup))
         return max(candidates, key=lambda candidate: candidate.began, default=None)
 
-    def _restore_another_backup(self, pod: Pod, spec: PodSpec) -> Remedy:
+    def _failed_newest_backup(self, target: str) -> str | None:
+        """Return the id of the newest backup if its restore has failed for good, and else None.
+
+        `holdfast restore latest` would try that backup again. The half restored volumes that were
+        retired remember such failures. If older backups have failed too, return the last of those.
+        """
+        failed_ids = {unrestorable_backup_id(e.former_record) for e in self._view.retired.values()}
+        began_by_id = self._recent_backups.get(target, {})
+        newest_first = sorted(began_by_id, key=lambda backup_id: -began_by_id[backup_id])
+        failed_in_a_row = list(takewhile(lambda backup_id: backup_id in failed_ids, newest_first))
+        return failed_in_a_row[-1] if failed_in_a_row else None
+
+    def _restore_older_backup(self, pod: Pod, spec: PodSpec, failing_id: str) -> Remedy:
         """Return the remedy that restores the backup before the one whose restore fails.
 
         The scheduler only knows the backups of its recent runs. If it knows no older backup, the
@@ -252,18 +280,12 @@ class EarlierData:
         """
         target = _restore_target(pod, spec)
         began_by_id = self._recent_backups.get(target, {})
-        # `restore_source` is the backup that fills the instance's volumes, and `snapshot` is its
-        # id.
-        failing_id = pod.restore_source.snapshot if pod.restore_source else ""
         # If the failing backup is not a recent backup, no recent backup is known to be older, and
         # NO_DATA (minus infinity) excludes them all. Without its id, any recent backup will do.
         older_than = began_by_id.get(failing_id, NO_DATA) if failing_id else self._view.taken_at
         older_ids = [backup_id for backup_id, began in began_by_id.items() if began < older_than]
-        is_filled_by_another_instance = pod.restore_source is None and _share_their_data(spec)
-        if not older_ids or is_filled_by_another_instance:
-            text = "If `holdfast backup list` has another backup, restore that one instead"
-            # The age is not known. The time 0 ranks below all known data, and above NO_DATA.
-            return Remedy(RemedyKind.BY_HAND, text, data_until=0.0)
+        if not older_ids:
+            return _SEARCH_FOR_BACKUP
         newest_id = max(older_ids, key=lambda backup_id: began_by_id[backup_id])
         began = began_by_id[newest_id]
         text = f"{_restore_phrase(spec)} the backup from {self._age(began)} ago instead"

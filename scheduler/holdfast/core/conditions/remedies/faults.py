@@ -23,6 +23,8 @@ from holdfast.core.records.task_records import Task
 from holdfast.core.recovery.decision import RecoveryChoice
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import STALLED_SECONDS, View
+from holdfast.service.changes import executor_changed
+from holdfast.service.model import PodSpec
 
 NOT_READY_SECONDS = 300.0
 """A server that runs, but is not ready for this long, is not expected to become ready."""
@@ -49,7 +51,7 @@ class LastingFault(Enum):
     RESTORE_FAILS = auto()
     """The restore from a backup fails."""
     UPDATE_FAILS = auto()
-    """The instance fails with the definition of the update that is under way."""
+    """The instance fails, or fits no agent, with the definition of the update that is under way."""
     CANNOT_START = auto()
     """A task keeps failing, and other volumes would not help. For example, the task lacks memory,
     or it is only a helper of the server."""
@@ -90,8 +92,9 @@ def lasting_fault(view: View, pod: Pod, conditions: Sequence[Condition]) -> Last
     1. Its removal is stuck.
     2. Its image in Ceph is unusable.
     3. Its agent is lost, or a task on a lost agent may still write to its external volume.
-    4. A volume is wrong, gone or full, a restore fails, or the disk gives errors.
-    5. Its tasks crash, or are not ready.
+    4. It needs a new agent, and no agent has what an unfinished update asks for.
+    5. A volume is wrong, gone or full, a restore fails, or the disk gives errors.
+    6. Its tasks crash, or are not ready.
     """
     condition_by_code = {condition.code: condition for condition in conditions}
     if ConditionCode.PLAN_STUCK in condition_by_code:
@@ -106,6 +109,8 @@ def lasting_fault(view: View, pod: Pod, conditions: Sequence[Condition]) -> Last
         return LastingFault.SECOND_WRITER
     if ConditionCode.VOLUME_MISMATCH in condition_by_code and _is_being_retried(view, pod):
         return None  # The operator may have put the right disk back. The new launch will show it.
+    if _fits_no_agent_since_update(view, pod):
+        return LastingFault.UPDATE_FAILS  # Also a restore or a replacement waits for an agent.
     for code, fault in _FAULT_BY_CODE.items():
         if code in condition_by_code:
             return fault
@@ -117,6 +122,19 @@ def lasting_fault(view: View, pod: Pod, conditions: Sequence[Condition]) -> Last
     if has_disk_error and not pod.data_outlives_agent:
         return LastingFault.DISK_FAULTY
     return _fault_of_tasks(view, pod, condition_by_code)
+
+
+def _fits_no_agent_since_update(view: View, pod: Pod) -> bool:
+    """Return whether all agents have long refused the instance, whose needs an update changes."""
+    waited_seconds = view.taken_at - view.starting_since.get(pod.name, view.taken_at)
+    if pod.reservation is not None or waited_seconds < STALLED_SECONDS:
+        return False
+    explanation = view.explanations.get(pod.name)
+    previous_spec = _spec_before_update(view, pod)
+    if previous_spec is None or explanation is None or not explanation.agents:
+        return False
+    spec = next((spec for spec in view.service.pods if spec.type == pod.type), previous_spec)
+    return spec.placement != previous_spec.placement or executor_changed(previous_spec, spec)
 
 
 def _is_being_retried(view: View, pod: Pod) -> bool:
@@ -196,7 +214,8 @@ def _fault_of_crash_loop(
     if failure_kind is FailureKind.DISK_FULL:
         return LastingFault.VOLUME_FULL
     has_stopped_the_update = pod.name in view.update_failures
-    if has_stopped_the_update or _runs_unproven_update(view, pod):
+    is_updating = has_stopped_the_update or _runs_unproven_update(view, pod)
+    if is_updating and not _has_other_cause_than_update(view, pod, loop.task):
         return LastingFault.UPDATE_FAILS
     if not loop.is_lasting(view.taken_at):
         return None
@@ -227,12 +246,25 @@ def _is_trying_another_definition(view: View, pod: Pod, failed_task: Task) -> bo
     )
 
 
+def _has_other_cause_than_update(view: View, pod: Pod, failed_task: Task) -> bool:
+    """Return whether the task already failed before the update, and runs with it elsewhere.
+
+    A rollback would then not help this instance, and may break the instances that need the update.
+    """
+    updated_at = view.revisions[-1].at if view.revisions else None
+    failure = failed_task.last_failure
+    if not updated_at or failure is None or failure.first >= updated_at:
+        return False
+    peers = (other for other in view.pods.values() if other.type == pod.type and other is not pod)
+    same_tasks = (peer.task(failed_task.name) for peer in peers)
+    return any(task and task.available and task.config_id == view.target_id for task in same_tasks)
+
+
 def _runs_unproven_update(view: View, pod: Pod) -> bool:
     """Return whether an unfinished update has added the instance, or changed its failing tasks."""
-    last_deployed = view.configs.get(view.deployed_config_id) if view.deployed_config_id else None
-    if last_deployed is None or view.deployed_config_id == view.target_id:
+    if not _is_update_unfinished(view):
         return False
-    previous_spec = next((spec for spec in last_deployed.pods if spec.type == pod.type), None)
+    previous_spec = _spec_before_update(view, pod)
     if previous_spec is None or pod.index >= previous_spec.count:
         return True
     # A task with a `plan_run` was started by a plan of svc.yml, and not by the update.
@@ -240,3 +272,15 @@ def _runs_unproven_update(view: View, pod: Pod) -> bool:
     return any(
         view.spec_at_launch(pod, task).tasks != previous_spec.tasks for task in failing_tasks
     )
+
+
+def _is_update_unfinished(view: View) -> bool:
+    return view.deployed_config_id in view.configs and view.deployed_config_id != view.target_id
+
+
+def _spec_before_update(view: View, pod: Pod) -> PodSpec | None:
+    """Return the pod's last deployed definition while an update is unfinished, and else None."""
+    if view.deployed_config_id is None or not _is_update_unfinished(view):
+        return None
+    last_deployed = view.configs[view.deployed_config_id]
+    return next((spec for spec in last_deployed.pods if spec.type == pod.type), None)

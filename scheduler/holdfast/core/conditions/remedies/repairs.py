@@ -24,6 +24,7 @@ from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.volumes import AnyVolume, volumes_of
 from holdfast.core.records.external_writers import unreachable_writers, writer_hosts
 from holdfast.core.records.failures import FailureKind
+from holdfast.core.records.move_doubt import why_doubt_blocks_start
 from holdfast.core.records.moves import ENDED_MOVE_PHASES
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.unrecorded import OUTDATED_RECORDS_ADVICE
@@ -39,7 +40,15 @@ RECENT_UPDATE_SECONDS = 24 * 3600.0
 def repairs_for(view: View, pod: Pod, fault: LastingFault) -> list[Remedy]:
     """Return the remedies for the instance's fault that lose no write."""
     find_repairs = _REPAIRS_BY_FAULT[fault]
-    return list(find_repairs(view, pod))
+    return [*_for_doubted_move(view, pod), *find_repairs(view, pod)]
+
+
+def _for_doubted_move(view: View, pod: Pod) -> Iterator[Remedy]:
+    """Yield the step without which no repair could start the instance on its volumes."""
+    if pod.name not in view.doubted_moves:
+        return
+    if why := why_doubt_blocks_start(pod, view.moves.get(pod.name)):
+        yield Remedy(RemedyKind.BY_HAND, f"First settle why it may not start: {why}")
 
 
 def _for_lost_agent(view: View, pod: Pod) -> Iterator[Remedy]:
