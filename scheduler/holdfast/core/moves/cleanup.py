@@ -27,6 +27,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.move_doubt import why_move_blocks_start
 from holdfast.core.records.moves import ENDED_MOVE_PHASES, Move, MovePhase
 from holdfast.core.records.pods import Pod
+from holdfast.core.records.task_records import UNCERTAIN_STATES
 from holdfast.core.tasks.progress import ProgressReports
 from holdfast.core.tasks.tracker import STAGING_SECONDS, TaskTracker
 from holdfast.mesos.messages import TaskState
@@ -130,7 +131,8 @@ class MoveCleanup:
         found_files = move.session.receiver.fault == transfer.NOT_EMPTY
         if found_files and move.pod in ledger.observed.doubted_moves:
             ledger.observed.doubted_moves[move.pod] = frozenset()  # no witness can end the doubt
-        move = replace(move, session=None, disposable=move.disposable and not found_files)
+        must_keep_target = found_files or _may_be_the_only_copy(move)
+        move = replace(move, session=None, disposable=move.disposable and not must_keep_target)
         ledger.put_move(move)
         return move
 
@@ -211,6 +213,14 @@ class MoveCleanup:
         # The instance counts as recently restarted until it has been ready for `min-ready-secs`.
         if not is_recently_restarted(pod):
             self._ledger.put_move(move.with_phase(MovePhase.DONE, now))
+
+
+def _may_be_the_only_copy(move: Move) -> bool:
+    """Return whether the source's agent was lost in a last pass, which may have ended the copy."""
+    sender = move.session.sender if move.session is not None else None
+    if move.stopped_at is None or sender is None:
+        return False
+    return sender.state in UNCERTAIN_STATES or sender.state is TaskState.GONE_BY_OPERATOR
 
 
 def _has_started(ledger: Ledger, pod: Pod) -> bool:

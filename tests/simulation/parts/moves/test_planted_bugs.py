@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from holdfast.core.disruption.stop_rules import StopAction, StopRule
-from holdfast.core.moves import runner, switch
+from holdfast.core.moves import cleanup, runner, switch
 from holdfast.core.moves.runner import MoveRunner
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.plans.job_runner import JobRunner
@@ -87,6 +87,11 @@ def restores_a_half_copy(patch):
     keeps_the_half_copy(patch)
 
 
+def forgets_a_lost_source(patch):
+    """This second guard would keep the target in the stories of the next two bugs."""
+    patch.setattr(cleanup, "_may_be_the_only_copy", lambda move: False)
+
+
 def ignores_the_doubt(patch):
     loads = Ledger.load_moves
 
@@ -95,6 +100,7 @@ def ignores_the_doubt(patch):
         ledger.observed.doubted_moves.clear()
 
     patch.setattr(Ledger, "load_moves", load_moves)
+    forgets_a_lost_source(patch)
 
 
 def takes_unreachable_for_news(patch):
@@ -105,6 +111,7 @@ def takes_unreachable_for_news(patch):
         notes(ledger, replace(status, state=TaskState.RUNNING) if unreachable else status)
 
     patch.setattr(tracker, "end_doubt_if_not_switched", note_current)
+    forgets_a_lost_source(patch)
 
 
 def ignores_max_pause(patch):
