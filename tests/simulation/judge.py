@@ -293,6 +293,8 @@ class Judge:
             return
         if before is not None and before[0] < volumes:
             before = None  # an update has added some; what was there is there
+        if before is not None and self._has_lost_only_paths(executor.pod, before[0], volumes):
+            return
         decided = self._decided(executor)
         if before is not None and decided < before[1]:
             return  # a former incarnation comes late; whether it may was asked at its launch
@@ -305,6 +307,14 @@ class Judge:
         self._owned[executor.pod] = (volumes, decided)
         if all(executor.pod != f"{pod.type}-{index}" for pod, index in self._target.instances()):
             self.replaced[executor.pod] = self._clock.now  # the count shrank during its launch
+
+    def _has_lost_only_paths(self, name: str, had: frozenset[str], has: frozenset[str]) -> bool:
+        """Return whether a rollback has removed replicated volumes that the instance still owns."""
+        pod, spec = self.plans.pods.get(name), self._target.pod(_type(name))
+        if pod is None or not has < had:
+            return False
+        owned = self._origins(frozenset(pod.replicated_volume_ids))
+        return had - has <= owned and len(owned & has) >= len(spec.replicated_volumes)
 
     def _origins(self, volumes: frozenset[str]) -> frozenset[str]:
         """Return the volumes on which the data of these began: others, if it was moved."""

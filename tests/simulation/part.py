@@ -72,11 +72,6 @@ class Part:
     def let_go(self) -> None:
         """Whoever has set up what the part adds ends it, such as a schedule or an adoption."""
 
-    def agrees(self, words: list[str], found) -> bool | None:
-        """Return how the operator answers if that command of a condition asks about something that
-        only the part knows. Return None to leave the answer to others."""
-        return None
-
     def prove(self) -> None:
         """The service is whole. Show that the capability still works."""
 

@@ -35,7 +35,7 @@ from holdfast.core.plans.derive_decommission import steps_to_launch
 from holdfast.core.plans.due_stops import DueStops
 from holdfast.core.plans.jobs import backup_shares, is_filling_new_volumes
 from holdfast.core.plans.progress import PlanShare
-from holdfast.core.plans.work_queue import Rank, WorkQueue
+from holdfast.core.plans.work_queue import LEAVING_RANK, Rank, WorkQueue
 from holdfast.core.records.index import LedgerIndex
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Stored
@@ -93,6 +93,9 @@ class ForgetfulAgenda(PlanCoordinator):
         return steps
 
     def _shares(self, rank: Rank, name: str, now: float) -> list[PlanShare]:
+        if rank == LEAVING_RANK and is_filling_new_volumes(self._ledger, name):
+            return super()._shares(rank, name, now)  # No plan shows this work, and no cache has it.
+
         def part(phase: Phase) -> Phase:
             return replace(phase, steps=tuple(s for s in phase.steps if s.pod == name))
 

@@ -136,6 +136,8 @@ class ReplacementJudge:
             steps = deploy
         if reached is None or not steps or self.begun_anew:
             return
+        if all(task.id != info["task_id"]["value"] for task in self._pods[pod].tasks):
+            return  # it was decided before the replacement, and is for the former volumes
         if source := self._pods[pod].restore_source:
             ends, deploy = service.pod(type_).ends, service.steps_in("deploy", type_, int(index))
             servers = ([each for each in step if not ends(each)] for step in deploy)

@@ -33,6 +33,9 @@ class StampJudge:
         """The senders of the moves that have switched, and that the records lack."""
         self.has_other_records = False
         """Whether the records were ever rebuilt, or replaced by an older copy."""
+        self._forked: set[str] = set()
+        """The volumes for which such records have let a task start on another folder. Other copies
+        of the records may rightly expect the first folder."""
 
     def written(self, volume: str, folder: Folder) -> None:
         folder.writes.append(next(self._numbers))
@@ -49,6 +52,8 @@ class StampJudge:
         is_other = folder.stamp is not None and folder.stamp.volume != volume
         if volume in self.unstamped or is_other:
             self.unguarded.add(task.id)
+        if self.has_other_records and not self.has_all_data(volume, folder):
+            self._forked.add(volume)
         required = self.required.get(task.id, {}).get(volume)
         if required in self._present.get(volume, ()) and required not in folder.writes:
             self._violate("OLDER", f"{task.id} starts on {volume} without reported data", True)
@@ -64,7 +69,7 @@ class StampJudge:
                 continue
             self._seen.add(f"stamp: {verdict}")
             is_of_records = verdict in (stamp.UNKNOWN_LAUNCH, stamp.MOVED_AWAY)
-            if is_of_records and self.has_other_records:
+            if (is_of_records and self.has_other_records) or expected.volume in self._forked:
                 continue
             if self.has_all_data(expected.volume, folder):
                 text = f"{task.id} is refused on {expected.volume}, which has all data: {verdict}"

@@ -1,9 +1,13 @@
 """The operator on call ends faults by the advice alone, and the judges find bad advice."""
 
+import inspect
+import re
+
 import pytest
 
 from holdfast.core.conditions.remedies import earlier_data, peers, ranking
 from tests.simulation.faults import parsed
+from tests.simulation.on_call import operator, screen
 from tests.simulation.run import run
 
 DAMAGED = "150:data_damaged:0"
@@ -11,6 +15,43 @@ DAMAGED = "150:data_damaged:0"
 
 def played(service, faults, seed=1):
     return run(seed, parsed(faults), 300.0, service, is_brief=True)
+
+
+@pytest.mark.parametrize(
+    ("seed", "faults", "advice"),
+    [
+        pytest.param(
+            6386,
+            "70:adopted/removed:9164,300:kill:0",
+            "db-2 is down: Mesos has lost its agent host-3",
+            id="a new scheduler finds the lost agent of an instance without tasks",
+        ),
+        pytest.param(
+            4820,
+            "70:reserved/kill:1925,70:reserved/kill:9235,70:reserved/pod_replace:4125,"
+            "70:reserved/power_loss_new_id:5734,70:switched/set_back:3991,"
+            "88.19:master_failover:4067,121.63:snapshot_machines:7974,148.91:kill:9263,"
+            "152.11:plan_restart:9116,172.51:host_closed:7151,174.39:set_back:1245,"
+            "187.4:pod_move_in_place:6997,197.32:plan_restart:8071,203.69:accept:6650,"
+            "230.36:slow_last_pass:2894",
+            "volumes destroy",
+            id="a doubted move keeps its instance down",
+            marks=pytest.mark.slow,
+        ),
+    ],
+)
+def test_a_wait_that_does_not_end_by_itself_gets_advice(seed, faults, advice):
+    outcome = run(seed, parsed(faults), service="mixed")
+    assert not outcome.violations
+    assert advice in "\n".join(outcome.trace)
+
+
+def test_the_operator_can_know_nothing_but_text():
+    for module in (operator, screen):
+        imports = re.findall(r"^(?:from|import) (\S+)", inspect.getsource(module), re.MULTILINE)
+        assert {each for each in imports if each.startswith(("holdfast", "tests"))} <= {
+            screen.__name__
+        }
 
 
 def overlooks_backups(patch):

@@ -41,7 +41,7 @@ def test_an_update_reaches_first_what_crashes(service: str) -> None:
     outcome = run(5, [Fault(200.0, "wears_out", 2)], 60.0, service, is_brief=True)
     assert not outcome.violations
     worn = next(line.split()[3] for line in outcome.trace if "TASK_FAILED" in line)
-    _, _, after = "\n".join(outcome.trace).partition(": a scheduler is started with version 1")
+    _, _, after = "\n".join(outcome.trace).partition("operator: update start, version 1")
     first = next(line for line in after.splitlines() if " LAUNCH " in line or " stopping " in line)
     assert worn.rstrip(":") in first
     assert float(first.split()[0]) < 260.0 + 60.0

@@ -5,7 +5,8 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import contextmanager
-from functools import partial
+from dataclasses import replace
+from functools import cached_property, partial
 from typing import Any, NamedTuple
 
 import structlog
@@ -16,9 +17,10 @@ from holdfast.core import operator_commands as od
 from holdfast.core.errors import CommandOutcome
 from holdfast.core.offers.revive import SWEEP_PERIOD
 from holdfast.core.plans.derive import custom_specs
+from holdfast.core.records.catalog import Backup, BackupListing
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.ledger import TARGET_PATH
-from holdfast.core.records.moves import PHASES_BEFORE_SWITCH, MovePhase
+from holdfast.core.records.moves import PHASES_BEFORE_SWITCH, Move, MovePhase
 from holdfast.core.records.plan import Plan, PlanStatus
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.reservations import Reservation
@@ -43,7 +45,10 @@ from tests.simulation.judge import Judge
 from tests.simulation.lost_records import refusal, wrongly_rebuilt
 from tests.simulation.machine import CRASHES_AFTER, VERSION, Task, Updates, Worn
 from tests.simulation.mesos import Master
-from tests.simulation.on_call import OnCall
+from tests.simulation.on_call.judge import send
+from tests.simulation.on_call.operator import Operator
+from tests.simulation.on_call.outside_steps import OutsideSteps
+from tests.simulation.on_call.terminal import Terminal
 from tests.simulation.part import Part, stacked
 from tests.simulation.promises import Promises, has_runs
 from tests.simulation.reservation_judge import open_books, unexplained
@@ -100,7 +105,6 @@ class World:
     """Whether a run ends when all is whole, without the long silence after that."""
     adoption = None
     faultless = True
-    _made_up_backups = 0
     _backup: Mapping[str, bytes] = {}
 
     def __init__(
@@ -152,7 +156,6 @@ class World:
         self._promises = Promises(spec.triggered)
         self.uninstalling = False
         self.uninstalled_at = 0.0
-        self.on_call = OnCall(self)
         for part in parts:
             part.join(self)
         self.judge = stacked(Judge, *(part.judge_layer for part in parts))(self)
@@ -571,11 +574,10 @@ class World:
 
     def fix_the_version(self) -> bool:
         """If a version crashes, the operator orders a fixed one. Return whether one does."""
-        latest = self.file if self._is_ordered_by_file() and not self.tenants else self.target
-        if any(is_worn(each, self.worn) for each in (latest, self.target)):
-            self.update_to(renewed(latest, self._updates + 1))
-        elif crashes(latest):
-            self.update_to(mended(latest))
+        if is_worn(self.target, self.worn):
+            self.define(renewed(self.target, self._updates + 1))
+        elif crashes(self.target):
+            self.define(mended(self.target))
         else:  # the fixed version is ordered already, or the cause is another one
             return any(map(self.will_crash, self.newest.view.pods.values()))
         return True
@@ -632,6 +634,7 @@ class World:
         next_word = self.clock.now
         while not (self._whole() or self.judge.violations or self.gives_up):
             if self.clock.now > deadline:
+                self.log(f"on call: the last status was\n{self.on_call.last_screen}")
                 self.judge.violate("LIVENESS", "not whole: " + "; ".join(self._missing()))
                 return
             if self.clock.now >= next_word:
@@ -747,19 +750,24 @@ class World:
         for task_id in self._unacknowledged():
             self.judge.violate("I5", f"an update of {task_id} is not acknowledged")
 
+    @cached_property
+    def on_call(self) -> Operator:
+        terminal = Terminal(self, partial(send, self))
+        return Operator(terminal, OutsideSteps(self), lambda: self.clock.now)
+
     def help(self) -> None:
-        """The operator on call follows the advice. Whoever gave an order takes it back."""
-        self.on_call.act()
+        """The operator on call follows the advice. Only when there is none to follow, others take
+        back what they have ordered, so that they cannot make up for missing advice."""
+        if self.on_call.act() or not self.newest.alive:
+            return
         self._take_orders_back()
         for part in self.parts:
             part.let_go()
 
     def _take_orders_back(self) -> None:
         """End what was ordered and is no fault, so that no message asks for it: a maintenance, a
-        definition that was refused, a growth without room, and steps that were marked complete."""
+        growth without room, and steps that were marked complete."""
         view = self.newest.view
-        if any(plan.errors and not has_runs(plan.name) for plan in view.plans):
-            self.update_to(self.target, leads=False)  # it was changed before the refused one came
         moving = {
             move.source_host for move in view.moves.values() if move.phase in PHASES_BEFORE_SWITCH
         }
@@ -767,10 +775,6 @@ class World:
         emptied = (host for host in view.evacuations if host not in moving or is_late)
         for host in dict.fromkeys((*view.maintenance.cordons, *emptied)):
             self.order(od.CommandVerb.MAINTENANCE_END, host)
-        for name, move in view.moves.items():
-            held = view.pods[name].reservation if name in view.pods else None
-            if move.phase is MovePhase.FAILED and (not held or held.resource_id != move.source):
-                self.order(od.CommandVerb.POD_MOVE_CANCEL, name)  # the instance was replaced since
         self._let_volumes_be()
         for plan in view.plans:
             orders = view.plan_overrides.get(plan.name)
@@ -806,29 +810,26 @@ class World:
         ids = (resources.labels(kind).get("resource_id") for kind in agent.total)
         return not held.resource_ids.isdisjoint(ids)
 
-    def roll_back(self, spec: ServiceSpec) -> None:
-        """`holdfast update rollback` to the revision with that definition."""
-        self.order_update(spec)
+    def roll_back(self, command: od.DefineService) -> "Future[ef.Reply]":
+        """Send the command of `holdfast update rollback`."""
+        self._updates += 1
+        spec = command.spec
+        self._ordered[config_id(spec)] = self.judge._configs[config_id(spec)] = spec
+        return self.newest.order(replace(command, id=f"update-{self._updates}"))
 
-    def restore_as_advised(self, given: str) -> bool:
+    def list_backups(self) -> BackupListing:
         """Without the part `backups`, the repository has a good backup of each instance."""
         if self.backups is not None:
-            return self.backups.operator.restore_as_advised(given)
-        self._made_up_backups += 1
-        for pod in self.target.pods:
-            names = [f"{pod.type}-{index}" for index in range(pod.count)]
-            if (owner := given.partition(":")[2]) in (pod.type, *names):
-                index = names.index(owner) if owner in names else 0
-                self.restore_made_up_backup(pod, 10_000 + self._made_up_backups, index)
-        return ":" in given
+            return self.backups.operator.listing()
+        pods = (pod for pod in self.target.pods if any(task.backup for task in pod.tasks))
+        runs = (_made_up_run(pod, 10_000 + number) for number, pod in enumerate(pods))
+        return listed(*(backup for run in runs for backup in run))
 
-    def restore_made_up_backup(self, pod: PodSpec, number: int, index: int = 0) -> None:
-        backup = next(task.backup for task in pod.tasks if task.backup)
-        said = {"name": backup.name, "count": pod.count, "for_all": bool(backup.member)}
-        run = [saved(f"{number:07x}{n}"[-8:], f"{pod.type}-{n}", **said) for n in range(pod.count)]
+    def restore_made_up_backup(self, pod: PodSpec, number: int) -> None:
+        run = _made_up_run(pod, number)
         together = pod.type if pod.min_serving_copies is not None else ""
         self.order(
-            od.CommandVerb.POD_RESTORE, run[index].id, found=listed(*run), force=True, all=together
+            od.CommandVerb.POD_RESTORE, run[0].id, found=listed(*run), force=True, all=together
         )
 
     # -- what is there ------------------------------------------------------------------------
@@ -848,14 +849,15 @@ class World:
         ]
         view = self.newest.view
         missing += [f"`{order}` has no answer" for order in self._promises.unanswered()]
-        missing += self.on_call.lasting_faults()
+        crashing_pods = filter(self.will_crash, view.pods.values()) if self.is_healed else ()
+        missing += [f"{pod.name} keeps crashing" for pod in crashing_pods]
         missing += [f"{pod} is paused" for pod in view.paused]
         missing += [f"{host} is closed" for host in view.maintenance.cordons]
         missing += [f"{host} is being emptied" for host in view.evacuations]
         missing += [
             f"the move of {name} is {move.phase}: {view.move_waits.get(name)}"
             for name, move in view.moves.items()
-            if move.phase not in (MovePhase.DONE, MovePhase.CANCELLED) or move.witnesses is not None
+            if _is_open(move, view.pods.get(name))
         ]
         missing += [text for part in self.parts for text in part.missing()]
         orders = view.plan_overrides.get("deploy")
@@ -910,6 +912,21 @@ class World:
 
     def _task(self, task_id: str) -> Task | None:
         return next((a.tasks[task_id] for a in self.agents if task_id in a.tasks), None)
+
+
+def _is_open(move: Move, pod: Pod | None) -> bool:
+    """A move that has failed stays open until it is cancelled, or its instance leaves otherwise."""
+    if move.witnesses is not None:
+        return True
+    if move.phase is MovePhase.FAILED:
+        return bool(pod and pod.reservation and pod.reservation.resource_id == move.source)
+    return move.phase not in (MovePhase.DONE, MovePhase.CANCELLED)
+
+
+def _made_up_run(pod: PodSpec, number: int) -> list[Backup]:
+    backup = next(task.backup for task in pod.tasks if task.backup)
+    said = {"name": backup.name, "count": pod.count, "for_all": bool(backup.member)}
+    return [saved(f"{number:07x}{n}"[-8:], f"{pod.type}-{n}", **said) for n in range(pod.count)]
 
 
 def _replaced_by(orders: tuple[str, ...]) -> list[str]:

@@ -14,6 +14,7 @@ from holdfast_cli.dcos_commons import ANSWERS_IN_JSON
 from holdfast_cli.main import main
 from holdfast_executor.contract.volume_use import IO_ERROR, NO_SPACE
 from tests.simulation.bad_states.test_stamps import BY_HAND
+from tests.simulation.parts.backups.faults import lose_block
 from tests.simulation.parts.backups.services import Kind
 
 WITH_COPIES = {"min-serving-copies": 2}
@@ -152,6 +153,17 @@ def test_a_failing_update_names_the_error_and_the_last_revision_that_ran(
     assert stage.scheduler.view.pods["db-0"].task("server").last_failure.text in found.text
 
 
+def test_an_update_is_not_blamed_for_earlier_crashes_if_it_runs_on_a_peer(stage):
+    """db-1 needs the update. After a rollback, too few instances would serve to refill db-0."""
+    stage.install(pod=WITH_COPIES)
+    stage.world.worn["db-1", "db-1-server"] = ""
+    stage.agent("db-1").end_task(stage.task("db-1"), "TASK_FAILED")
+    damage(stage)
+    stage.wait(120.0)
+    stage.update(pod=WITH_COPIES, task={"env": {"VERSION": "fixed"}})
+    stage.until(lambda: ways(stage) == [RemedyKind.BY_HAND, RemedyKind.REFILL])
+
+
 def test_an_update_that_ends_the_crashes_ends_their_warning(stage):
     stage.install()
     stage.world.worn["db-0", "db-0-server"] = ""
@@ -211,7 +223,7 @@ def test_a_volume_that_was_only_out_of_reach_comes_before_the_older_backup(stage
     stage.install_with_backups(BY_HAND)
     first, agent = stage.volume(), stage.agent()
     lose(stage)
-    stage.world.restore_as_advised("latest:db-0")
+    stage.world.backups.operator.restore(0)
     stage.until(lambda: retired(stage) and not stage.codes())
     agent.join(reset=False)
     stage.wait(120.0)
@@ -224,6 +236,35 @@ def test_a_volume_that_was_only_out_of_reach_comes_before_the_older_backup(stage
         RemedyKind.EMPTY,
     ]
     assert first in operator.run("holdfast recover --dry-run").output
+
+
+def test_a_backup_whose_restore_has_failed_for_good_is_not_advised_again(stage, operator):
+    stage.install_with_backups(BY_HAND)
+    lose_block(stage.world, 0)
+    lose(stage)
+    stage.world.backups.operator.restore(0)
+    stage.until(lambda: RemedyKind.RETURN in ways(stage))
+    operator.type("holdfast recover")
+    stage.until(lambda: RemedyKind.WAIT in ways(stage))
+    assert ways(stage) == [RemedyKind.WAIT, RemedyKind.BY_HAND, RemedyKind.EMPTY]
+
+
+@pytest.mark.parametrize("repair", ["restore", "pod replace"])
+def test_a_repair_that_waits_behind_an_update_names_the_rollback(stage, operator, repair):
+    stage.install_with_backups(BY_HAND)
+    lose(stage)
+    (pod,) = stage.world.target.pods
+    tasks = tuple(replace(task, cpus=500.0) if task.cpus else task for task in pod.tasks)
+    stage.world.define(replace(stage.world.target, pods=(replace(pod, tasks=tasks),)))
+    stage.wait(10.0)
+    if repair == "restore":
+        stage.world.backups.operator.restore(0)
+    else:
+        operator.type("holdfast pod replace db-0 --confirm db-0:empty")
+    stage.until(lambda: RemedyKind.ROLL_BACK in ways(stage))
+    assert first_command(operator) == "holdfast update rollback"
+    stage.world.define(stage.world.spec)
+    stage.until(lambda: stage.scheduler.view.pods["db-0"].has_live_tasks)
 
 
 def test_no_backup_is_proposed_while_a_survivor_has_the_data(stage, operator):

@@ -8,7 +8,7 @@ from holdfast.state.store import decode, encode
 from tests.simulation.faults import Fault, plan, with_restores
 from tests.simulation.fixed_sets import service_of
 from tests.simulation.judge import Judge
-from tests.simulation.on_call import OnCall
+from tests.simulation.on_call.operator import Operator
 from tests.simulation.run import run
 from tests.simulation.scheduler import Scheduler
 from tests.simulation.services import BACKED_UP
@@ -55,7 +55,7 @@ def simulate(name, rewrite, judged=True):
     `judged`.
     """
     calls, codes, has_read = [], set(), False
-    call, start, act = Scheduler.call, World.start_scheduler, OnCall.act
+    call, start, act = Scheduler.call, World.start_scheduler, Operator.act
 
     def noted(self, message):
         if not has_read:
@@ -77,7 +77,7 @@ def simulate(name, rewrite, judged=True):
 
     seed, faults, service = scenario(name)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(OnCall, "act", reads)
+        patch.setattr(Operator, "act", reads)
         patch.setattr(Scheduler, "call", noted)
         patch.setattr(World, "start_scheduler", rewritten)
         if not judged:

@@ -222,11 +222,6 @@ class Adoption(Part):
         else:
             self.start()
 
-    def agrees(self, words, found):
-        if words[:2] == ["pod", "replace"] and "--force" in words and not found.remedies:
-            return words[2] in self._lost() and words[2] not in self.judge.begun_anew
-        return None
-
     def prove(self) -> None:
         """The old scheduler is removed, and is offered every volume meanwhile."""
         self.seen.add("an adoption is finished")

@@ -114,6 +114,9 @@ class _Container(Container):
     def serves(self) -> bool:
         return any(task.alive and is_server(task) for task in self._executor.tasks.values())
 
+    def can_write(self) -> bool:
+        return self._agent.world.storage is None or not self._agent.is_fenced(self._executor)
+
     def exceed_memory(self) -> None:
         self._agent.world.backups.job_ends_container(self._agent._jobs[self._task.id])
         self._agent.exceed_memory(self._executor)

@@ -10,6 +10,7 @@ from holdfast.core.backups.repositories import (
 )
 from holdfast.core.conditions.codes import INFO, WARNING, ConditionCode
 from holdfast.core.conditions.condition import Condition
+from holdfast.core.instances.ownership import was_never_adopted
 from holdfast.core.records.causes import CauseCode
 from holdfast.service.model import ServiceSpec
 from tests.simulation.broken_guarantees import NEWS_SECONDS, Broken, Machines
@@ -117,8 +118,9 @@ def _has_left_its_data(world: World, machines: Machines, condition: Condition) -
     tell whether a launch has reached it."""
     own, name = world.backups.content_of(condition.instance).volume, condition.instance
     left = (each for each in world.newest.view.retired.values() if each.pod == name)
-    if any(each.reason.code is CauseCode.MARKED_GONE for each in left):
-        return True
+    for each in left:  # The machines have no history of the tasks of an old scheduler.
+        if each.reason.code is CauseCode.MARKED_GONE or was_never_adopted(each.former_record):
+            return True
     histories = (its for its in machines.history().values() if its[0].pod == name)
     return any(own not in str(task.info["executor"]) for its in histories for task in its)
 

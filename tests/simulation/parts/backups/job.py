@@ -67,6 +67,9 @@ class Container:
     def serves(self) -> bool:
         return True
 
+    def can_write(self) -> bool:
+        return True
+
     def exceed_memory(self) -> None: ...
     def ended(self, job: "Job", code: int, line: str) -> None: ...
 
@@ -223,25 +226,36 @@ class Job:
     @contextmanager
     def restoring(self) -> Iterator["Target"]:
         content = self.content
+        self._check_write()
         content.writes, content.marked, content.filled = [], True, True
-        yield Target(content, self.run_command)
+        yield Target(content, self.run_command, self._check_write)
         self.wait(0.2)
+        self._check_write()
         content.marked = False
+
+    def _check_write(self) -> None:
+        """A replicated volume takes no write from a machine that it has been taken from."""
+        if not self.container.can_write():
+            raise Failed("Input/output error", FailureCode.COMMAND_FAILED)
 
     @contextmanager
     def testing(self, length: int, downloads: bool = False) -> Iterator["Target"]:
         self.stand_in.writes = []
-        yield Target(self.stand_in, self.run_command, is_test=True)
+        yield Target(self.stand_in, self.run_command, lambda: None, is_test=True)
 
 
 class Target:
     """The port `Target`. Like `cat > file`, `restore` takes whatever it gets."""
 
     def __init__(
-        self, content: Content, run_command: Callable[[], Defect | None], is_test: bool = False
+        self,
+        content: Content,
+        run_command: Callable[[], Defect | None],
+        check_write: Callable[[], None],
+        is_test: bool = False,
     ) -> None:
         self._content, self._is_test = content, is_test
-        self._run_command = run_command
+        self._run_command, self._check_write = run_command, check_write
 
     def has_files(self) -> bool:
         return bool(self._content.writes)
@@ -265,6 +279,7 @@ class Target:
             if block == END and unpacks:
                 return taken
             if block not in (END, TAR if unpacks else DUMP):
+                self._check_write()
                 self._content.writes.append(block)
         if defect is Defect.MISPLACE:
             self._content.writes.clear()

@@ -1,6 +1,5 @@
 """An operator who types the commands on backups, with the listing of the simulated repository."""
 
-import re
 from collections.abc import Callable
 from concurrent.futures import Future
 from functools import partial
@@ -52,8 +51,6 @@ class Operator:
         """The plans that were ever stopped or paused."""
         self._world = world
         self._starts = 0
-        self.failed: set[str] = set()
-        """The backups whose restore has failed, or was refused for good."""
         self._deleting: dict[str, Process] = {}
         """By backup, its last deletion."""
 
@@ -173,26 +170,27 @@ class Operator:
             e.manifest and e.manifest.count != world.backups.settings.count for e in (backup, *run)
         ):
             force = False
-        world.backups.restores.asked.add(backup.id)
-        if force:
-            world.backups.stops.forced.add(backup.id)
-        answer = self._order(
-            od.CommandVerb.POD_RESTORE,
-            backup.id,
-            partial(self._must_be_spared, backup.id),
-            found=found,
-            room=self._room(),
-            force=force,
-            all=POD if world.backups.is_together else "",
-            until=world.newest.view.taken_at + ANSWER_SECONDS,
+        together = POD if world.backups.is_together else ""
+        until = world.newest.view.taken_at + ANSWER_SECONDS
+        return self.send_restore(
+            od.RestorePod(backup.id, found, self._room(), force, together, until=until)
         )
-        self.restoring[backup.id] = world.clock.now, answer, world.newest
+
+    def send_restore(self, command: od.RestorePod) -> "Future[Reply]":
+        world, id_, force = self._world, command.target, command.force
+        world.backups.restores.asked.add(id_)
+        if force:
+            world.backups.stops.forced.add(id_)
+        names = ("found", "room", "force", "all", "time", "until")
+        fields = {name: getattr(command, name) for name in names}
+        answer = self._order(command.verb, id_, partial(self._must_be_spared, id_), **fields)
+        self.restoring[id_] = world.clock.now, answer, world.newest
         world.backups.stops.restores.append((answer, world.clock.now + ANSWER_SECONDS))
         since = world.newest.runs_since
-        answer.add_done_callback(lambda told: self._must_warn(told.result(), backup, force, since))
+        answer.add_done_callback(lambda told: self._must_warn(told.result(), id_, force, since))
         return answer
 
-    def _must_warn(self, reply: Reply, backup: Backup, force: bool, since: float) -> None:
+    def _must_warn(self, reply: Reply, backup_id: str, force: bool, since: float) -> None:
         """A scheduler that has been running `since` then has answered a restore."""
         if reply.outcome is not CommandOutcome.DONE:
             return
@@ -202,7 +200,7 @@ class Operator:
         }
         made = [
             world.backups.repository.made[id_]
-            for id_ in sorted(ids if world.backups.is_together else [backup.id])
+            for id_ in sorted(ids if world.backups.is_together else [backup_id])
         ]
         secret = world.secret if world.target.pod(POD).secrets else Secret()
         wrong = [*warning_judge.of_secret(text, made, secret, since)]
@@ -225,30 +223,6 @@ class Operator:
             free = {kind: n for kind, n in known.total.items() if not resources.is_reserved(kind)}
             offers.append(parse_offer(offer_message("", known, free, "", self._world.spec.role)))
         return Room(tuple(offers))
-
-    def restore_as_advised(self, given: str) -> bool:
-        """`holdfast restore ID`, or `latest:POD`, which skips what the command line skips. The
-        operator declines a backup whose restore has failed. Return whether there was one."""
-        found, (word, _, owner) = self.listing(), given.partition(":")
-        for backup in found.backups:
-            is_its = owner in (backup.instance, backup.instance.rpartition("-")[0])
-            is_good = backup.stored.good and backup.verified is not False
-            is_named = backup.id == given or (word == "latest" and is_its and is_good)
-            if is_named and backup.id not in self.failed:
-                answer = self._restore(backup, found, force=False)
-                answer.add_done_callback(partial(self._follow_refusal, backup))
-                return True
-        return False
-
-    def _follow_refusal(self, backup: Backup, answer: "Future[Reply]") -> None:
-        """Change svc.yml as the answer asks, or give the backup up if the answer says so."""
-        text, change = str(answer.result().body["message"]), self._world.backups.change
-        if count := re.search(r"Set `count` of db to (\d+)", text):
-            self._world.clock.after(1.0, lambda: change(count=int(count[1])))
-        elif "its former keys" in text:
-            self._world.clock.after(1.0, lambda: change(snapshot=""))
-        elif "Choose another" in text:
-            self.failed.add(backup.id)
 
     # -- deletion -------------------------------------------------------------------------------
 

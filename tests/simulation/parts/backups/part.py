@@ -175,7 +175,9 @@ class Backups(Part):
         volumes -= {volume.id for pod in pods if pod.name in held for volume in pod.local_volumes}
         if self.world.storage:
             volumes.update(map(id_of, self.world.storage.cluster.images.values()))
-        self.stops.look(self.calm_since, self.world.pod_names(), volumes)
+        given_back = {pod.name for pod in pods if pod.is_unadopted}
+        wanted = [name for name in self.world.pod_names() if name not in given_back]
+        self.stops.look(self.calm_since, wanted, volumes)
         self.clock.after(LOOK_SECONDS, self._look)
 
     def _is_calm(self) -> bool:

@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping
 from holdfast.agent.backup.rules import caveats
 from holdfast.agent.backup.rules.restoring import TRAILER
 from holdfast.agent.backup.rules.work import Mode
+from holdfast.core.backups.failing_restores import PERMANENT_FAILURES
 from holdfast.core.records.half_restored import UNKNOWN_BACKUP
 from holdfast.core.records.pods import Pod
 from tests.simulation.parts.backups.data import Content
@@ -39,6 +40,8 @@ class RestoreJudge:
         self.in_doubt: set[str] = set()
         """The volumes that older records have as half restored. Only a mark proves that."""
         self._kind = kind
+        self.failed: set[str] = set()
+        """The backups whose restore has failed for good."""
         self._made = made
         self._violate = violate
         self._note = note
@@ -102,6 +105,8 @@ class RestoreJudge:
         made = self._made[job.work.backup_id[:8]]
         if job.code != 0:
             self._note("a restore that fails")
+            if job.code in PERMANENT_FAILURES:
+                self.failed.add(made.id)
         elif tuple(job.content.writes) != made.writes:
             self._violate("RESTORED", f"{made.id} counts as restored, and has other data")
         elif bool(made.job.work.commands.command) != bool(job.work.commands.command):

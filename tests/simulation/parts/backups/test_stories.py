@@ -140,9 +140,10 @@ def test_a_replacement_that_gets_its_volume_back_does_not_prepare_it_again():
     service = "mixed of leaders backups"
     outcome = run(2104, scenario_of(2104, service).faults, service=service)
     assert outcome.violations == ()
+    logged = (line for line in outcome.trace if "on call: $" not in line)
     steps = re.findall(
         "db-1 is being replaced and|db-1-init|db-1 is being replaced$|db-1 starts on volume",
-        "\n".join(outcome.trace).partition("operator: pod replace db-1")[2],
+        "\n".join(logged).partition("operator: pod replace db-1")[2],
         re.MULTILINE,
     )
     assert steps[1:] == ["db-1-init", "db-1 is being replaced", "db-1 starts on volume"]

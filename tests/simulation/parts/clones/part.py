@@ -3,7 +3,6 @@
 from types import MappingProxyType
 
 from holdfast.core import operator_commands as od
-from holdfast.core.conditions.codes import ConditionCode
 from holdfast.core.errors import CommandOutcome
 from holdfast.core.events import AgentsJoined
 from holdfast.engine.agent_watch import EVERY_SECONDS
@@ -88,15 +87,6 @@ class Clones(Part):
         for agent in self.world.agents:
             if agent.original is not None:
                 self.announce(agent)
-
-    def agrees(self, words, found):
-        """The operator destroys what clones have, and chooses the machines that were renamed."""
-        for _, duplicate in self._duplicates():
-            if duplicate.id == words[-1]:
-                is_renamed = duplicate.host.hostname.startswith("renamed-")
-                is_offered = bool(found.remedies) and found.code is ConditionCode.VOLUME_MISMATCH
-                return (is_renamed or is_offered) == (words[1] == "restore")
-        return None
 
     def missing(self):
         return [f"{each.host_label} has {each.id}" for _, each in self._duplicates()]

@@ -181,7 +181,7 @@ class Drills(Part):
         )
 
     def let_go(self) -> None:
-        """The operator ends a watch and the schedule, and takes note of failed drills."""
+        """Whoever has started a watch or the schedule ends it."""
         view = self.world.newest.view
         if (
             view.running_drill is not None
@@ -189,12 +189,8 @@ class Drills(Part):
             and view.running_drill.phase == "fault"
         ):
             self.world.order(od.CommandVerb.DRILL_STOP, "")
-        if open_failures(view.drill_runs):
-            self.world.order(od.CommandVerb.DRILL_DISMISS, "")
         if self._is_scheduled() and self.world.newest.alive:
             self.change(hours="")
-        if not self.world.leaders:
-            removed_leader.name_successor(self.world, self.store.leader)
 
 
 class DrilledTenant(Tenant):

@@ -27,7 +27,8 @@ def test_the_key_follows_a_failover(by):
 @pytest.mark.slow
 def test_without_its_key_an_instance_does_not_fail_over():
     outcome = sound(f"35:short_secret:0,{POWER_LOST}", "single by secret", 200.0)
-    assert not has(outcome, "starts on another agent with its data")
+    without_key = "\n".join(outcome.trace).partition("-- all faults end --")[0]
+    assert "starts on another agent with its data" not in without_key
 
 
 @pytest.mark.slow

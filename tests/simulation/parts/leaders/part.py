@@ -96,6 +96,3 @@ class Leaders(Part):
         running = (each for each in self.world.newest.view.switchovers if each.is_running)
         found = [f"the switchover has not ended in which {each.description}" for each in running]
         return found + removed_leader.missing(self.world)
-
-    def let_go(self) -> None:
-        removed_leader.name_successor(self.world, self.servers.leader)

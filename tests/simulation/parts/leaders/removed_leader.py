@@ -3,8 +3,6 @@
 Any other dispute must end by itself.
 """
 
-from holdfast.core import operator_commands as od
-from tests.simulation.machine import Task
 from tests.simulation.parts.leaders.services import ENDPOINT
 
 
@@ -12,12 +10,3 @@ def missing(world) -> list[str]:
     role = world.newest.view.endpoint_roles.get(ENDPOINT)
     is_removed = role is not None and role.elected not in (None, *world.pod_names())
     return ["the removed leader has no successor"] if is_removed else []
-
-
-def name_successor(world, leader: Task | None) -> None:
-    if (
-        leader
-        and missing(world)
-        and leader.pod in world.newest.view.endpoint_roles[ENDPOINT].withheld
-    ):
-        world.order(od.CommandVerb.ENDPOINT_LEADER, ENDPOINT, instance=leader.pod)

@@ -110,8 +110,9 @@ class Tenant(World):
         self._updates += 1
         self._change_to(self._version(self._updates, pick))
 
-    def roll_back(self, spec) -> None:
-        self._change_to(next(e for e in self._earlier if e.spec(PRINCIPAL) == spec))
+    def roll_back(self, command: od.DefineService) -> "Future[ef.Reply]":
+        self._change_to(next(e for e in self._earlier if e.spec(PRINCIPAL) == command.spec))
+        return self._answered[-1]
 
     def _change_to(self, version: Hosted) -> None:
         self._earlier.append(self._hosted)

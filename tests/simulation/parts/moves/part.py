@@ -19,7 +19,7 @@ from tests.simulation.parts.moves.lasting_causes import OF_BACKUPS
 from tests.simulation.parts.moves.pause_judge import PauseJudge
 from tests.simulation.parts.moves.transfer import End, Moment, Network
 from tests.simulation.victims import seconds_of
-from tests.simulation.world import EMPTYING_SECONDS, Reached
+from tests.simulation.world import Reached
 
 CALM_SECONDS = 240.0
 """So long a move may take if nothing goes wrong."""
@@ -130,22 +130,6 @@ class Moves(Part):
         for agent in self.world.agents:
             agent.lacks_rsync = False
 
-    def let_go(self) -> None:
-        """The operator has not restored any records, and types what the scheduler has asked for."""
-        if self.clock.now < self.world.healed_at + EMPTYING_SECONDS:
-            return
-        for name, move in self.world.newest.view.moves.items():
-            if move.witnesses is not None and not move.wants_target and move.target.volumes:
-                command = f"type `holdfast volumes destroy {move.target.volumes[0].id}`"
-                if any(
-                    f"{name} does not start" in line and command in line
-                    for line in self.world.trace
-                ):
-                    self.seen.add("a doubted half copy")
-                    self.judge.counts["doubted"] += 1
-                    self.judge.ordered.update(volume.id for volume in move.target.volumes)
-                    self.world.order(od.CommandVerb.VOLUMES_DESTROY, move.target.volumes[0].id)
-
     def prove(self) -> None:
         """CALM: without a fault a move succeeds, if there is an agent that the rules allow."""
         if self.world.seed % 4 or (self.world.keys and self.world.keys.was_refused):
@@ -197,15 +181,19 @@ class Moves(Part):
         """Return whether a scheduler keeps the volume for a reason, and has said so.
 
         It did not make the volume itself, or that copy has files without the mark of a half copy.
-        Or it is a whole disk, and no stored record has said that it had taken data.
+        Or it is a whole disk, and no stored record has said that it had taken data. Or Mesos had
+        lost an agent, which may have been the source in its last pass.
         """
         made = self.judge.targets[volume]
         restarted = any(each.runs_since > made for each in self.world.schedulers[:-1])
+        has_lost_an_agent = False
         for line in self.world.trace:
+            has_lost_an_agent |= bool(re.search(r"master: .*(unreachable|gone)", line))
             if found := KEPT.search(line):
                 ids = found[1].split(", ")
                 if volume in ids and (
                     restarted
+                    or has_lost_an_agent
                     or (self.world.agents[0].disks and volume not in self.judge.took_data)
                     or any(each.writes and not each.marked for each in map(self.data.on, ids))
                     or (self.world.stamps and self.world.stamps.has_swapped)

@@ -46,6 +46,14 @@ STORIES = {
     "the master fails over": (f"20:sealed/master_failover:0,{MOVE}", MOVED),
     "the source reboots": (f"20:copying/power_loss:0,{MOVE}", MOVED),
     "the source is cut off": (f"20:copying/cut_long:0,{MOVE}", "is unreachable"),
+    "the source is lost in the last pass": (
+        f"20:hanging_last_pass:0,20:sealed/cut_long:0,{MOVE}",
+        "so it is kept",
+    ),
+    "a move on the same host is repeated as advised": (
+        "20:cannot_copy:0,25:pod_move_in_place:0",
+        "db-0 has moved to host-1",
+    ),
     "the source is drained": (f"20:copying/drain:0,{MOVE}", MOVED),
     "the target is lost": (f"20:copying/removed/target:1,{MOVE}", "needs another target"),
     "the target is marked gone after the switch": (

@@ -89,6 +89,8 @@ class Rebuilds(Part):
         self._copied: set[str] = set()
         self._lacking: set[str] = set()
         """The volumes that instances had when the copy was made, and those that they got later."""
+        self._restarted_steps: set[str] = set()
+        """The steps that an operator has named, so that their tasks may run on data."""
         self._half_restored: set[str] = set()
         """The volumes that were waiting for a backup's data when the copy was made."""
         self._is_creating = False
@@ -104,6 +106,8 @@ class Rebuilds(Part):
                 self._rules -= {"WRITES", "TWO"}
 
     def ordered(self, verb, target, fields, answer) -> None:
+        if verb is od.CommandVerb.PLAN_RESTART and fields["step"]:
+            self._restarted_steps.add(fields["step"])
         if verb is od.CommandVerb.VOLUMES_RESTORE:
             self.removed.pop(target, None)
             self._has_returned = True
@@ -279,7 +283,12 @@ class Rebuilds(Part):
         """The hook and the command of a task begin."""
         launch, name = TaskLaunch.decode(task.info["data"]), task.info["name"]
         has_hook = launch.hook is not None and launch.hook.name != "move" and not task.skips_hook
-        prepares = has_hook or name.endswith("init") or ENV_RESTORES in launch.environment
+        is_named = f"{task.pod}:[init]" in self._restarted_steps
+        prepares = (
+            has_hook
+            or (name.endswith("init") and not is_named)
+            or ENV_RESTORES in launch.environment
+        )
         if self.world.stamps:  # an empty or an older folder may be in the place of the data
             stamps, folders = self.judge.stamps, [e.folder for e in executor.stamping.values()]
             if name.endswith(SERVERS):

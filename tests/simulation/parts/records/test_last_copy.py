@@ -28,7 +28,7 @@ WAYS = {
     "a rebuilt record": ("local", "50:start_empty:0,100:rebuild:0", ANY_SUCCESSOR),
     "a replicated volume": ("replicated", "50:start_empty:0,100:rebuild:0", ANY_SUCCESSOR),
     "a source whose target burns": (
-        *("local", "49:switched/removed/target:5,50:pod_move:0,120:copy_records:0"),
+        *("local", "49:switched/removed/target:5,50:pod_move:0,240:copy_records:0"),
         (last_copy, "_is_serving", lambda view, name: True),
     ),
     "a removed instance": ("local", "50:scale:0", (evacuations, "last_copies", lambda view: {})),

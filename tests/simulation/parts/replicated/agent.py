@@ -40,6 +40,11 @@ class StorageAgent(Agent):
         is_mounted = len(mounts) == len(replicated_ids(executor.info))
         return is_mounted and all(mount.sync() is Write.ACCEPTED for mount in mounts)
 
+    def is_fenced(self, executor: Executor) -> bool:
+        driver = self.drivers.get(executor.id)
+        mounts = driver.mounts.values() if driver else ()
+        return any(mount.client.send([]) is Write.REFUSED for mount in mounts)
+
     # -- faults -------------------------------------------------------------------------------
 
     def freeze(self) -> None:

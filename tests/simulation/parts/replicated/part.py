@@ -158,21 +158,11 @@ class Storage(Part):
             if id_ in self.damaged and volume.left and not (volume.destroy or volume.foreign):
                 self.world.order(od.CommandVerb.VOLUMES_FORGET, id_)
 
-    def agrees(self, words, found):
-        """The operator decides about volumes of other installations, and forgets lost ones."""
-        id_, foreign = words[-1], self.world.newest.view.replicas.unrecorded_images()
-        if words[0] != "volumes" or id_ not in foreign:
-            return id_ in self.damaged if words[:2] == ["volumes", "forget"] else None
-        image = foreign[id_][1]
-        if (
-            words[1] == "restore"
-            and "continues" in found.text
-            and self._has_later_twin(image.claim)
-        ):
-            self.judge.violate("LATEST", f"{found.instance} is to continue with the older {id_}")
-        may_forget = f"volumes forget {id_}" in found.text
-        forgets = may_forget and bool(self.world.seed % 2 or not image.usable)
-        return forgets == (words[1] == "forget")
+    def judge_advice(self, volume_id: str) -> None:
+        """LATEST: the operator on call is advised to continue with that volume."""
+        unrecorded = self.world.newest.view.replicas.unrecorded_images()
+        if volume_id in unrecorded and self._has_later_twin(unrecorded[volume_id][1].claim):
+            self.judge.violate("LATEST", f"the advice is to continue with the older {volume_id}")
 
     def _has_later_twin(self, claim: Claim) -> bool:
         images = (
