@@ -756,8 +756,8 @@ class World:
         return Operator(terminal, OutsideSteps(self), lambda: self.clock.now)
 
     def help(self) -> None:
-        """The operator on call follows the advice. Only when there is none to follow, others take
-        back what they have ordered, so that they cannot make up for missing advice."""
+        """The operator on call follows the advice. When there is nothing to type, others take
+        back what they have ordered."""
         if self.on_call.act() or not self.newest.alive:
             return
         self._take_orders_back()

@@ -164,6 +164,17 @@ def test_an_update_is_not_blamed_for_earlier_crashes_if_it_runs_on_a_peer(stage)
     stage.until(lambda: ways(stage) == [RemedyKind.BY_HAND, RemedyKind.REFILL])
 
 
+def test_one_earlier_crash_does_not_excuse_an_update_that_fails(stage):
+    stage.install(pod={**WITH_COPIES, "min-ready-secs": 15})
+    stage.agent("db-1").end_task(stage.task("db-1"), "TASK_FAILED")
+    stage.wait(120.0)
+    stage.world.worn["db-1", "db-1-server"] = "new"
+    stage.update(pod={**WITH_COPIES, "min-ready-secs": 15}, task={"env": {"VERSION": "new"}})
+    stage.until(lambda: stage.scheduler.view.pods["db-1"].task("server").failure_count > 5)
+    stage.until(lambda: ways(stage, "db-1"))
+    assert ways(stage, "db-1") == [RemedyKind.BY_HAND, RemedyKind.ROLL_BACK]
+
+
 def test_an_update_that_ends_the_crashes_ends_their_warning(stage):
     stage.install()
     stage.world.worn["db-0", "db-0-server"] = ""
@@ -261,8 +272,8 @@ def test_a_repair_that_waits_behind_an_update_names_the_rollback(stage, operator
         stage.world.backups.operator.restore(0)
     else:
         operator.type("holdfast pod replace db-0 --confirm db-0:empty")
-    stage.until(lambda: RemedyKind.ROLL_BACK in ways(stage))
-    assert first_command(operator) == "holdfast update rollback"
+    stage.wait(200.0)
+    assert "`holdfast update rollback`" in operator.run("holdfast status").output
     stage.world.define(stage.world.spec)
     stage.until(lambda: stage.scheduler.view.pods["db-0"].has_live_tasks)
 

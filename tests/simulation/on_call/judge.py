@@ -39,6 +39,8 @@ def send(world: "World", command: od.AnyCommand) -> Future | None:
     world.seen.add(f"on call: {command.verb}")
     if isinstance(command, od.RestorePod) and world.backups is not None:
         return world.backups.operator.send_restore(command)
+    if isinstance(command, od.DestroyVolume) and _is_all_that_is_left(world, command.target):
+        world.judge.violate("BEST", f"{command.target} is to be destroyed, and its source is lost")
     if isinstance(command, od.ForceCompletePlan) and command.target == DECOMMISSION:
         world.judge.replacements.skips(command.phase)
     names = {each.name for each in fields(command)} - {"id", "by", "service"}
@@ -67,7 +69,9 @@ def _ways_taken(world: "World", command: od.AnyCommand) -> Iterator[tuple[str, R
                 ways.setdefault(condition.instance, remedy.way)
     for action in beginnings:
         if action.startswith("pod replace "):  # also if it is no ranked way
-            ways.setdefault(action.split()[2], RemedyKind.EMPTY)
+            name = action.split()[2]
+            way = RemedyKind.REFILL if _peers_that_refill(world, name) else RemedyKind.EMPTY
+            ways.setdefault(name, way)
     yield from ways.items()
 
 
@@ -78,15 +82,26 @@ def better_way(world: "World", name: str, way: RemedyKind) -> str:
         return ""
     if _waits_on_a_running_machine(world, name):
         return f"{pod.reservation.hostname} runs, and has its volumes"
-    spec = world.target.pod(pod.type)
-    peers = _serving_peers(world, name)
-    if spec.count > 1 and spec.min_serving_copies and len(peers) >= spec.min_serving_copies:
+    if peers := _peers_that_refill(world, name):
         return f"{', '.join(peers)} serve with its data"
     if world.newest.view.adoption is not None:
         return ""  # nothing can be restored until it has ended
     if way is RemedyKind.EMPTY and world.backups and (backup := _good_backup(world, name)):
         return f"backup {backup} has its data"
     return ""
+
+
+def _is_all_that_is_left(world: "World", volume_id: str) -> bool:
+    """Return whether it is the complete copy of a move whose source no machine has any more."""
+    view = world.newest.view
+    for name, move in view.moves.items():
+        if move.target and any(volume.id == volume_id for volume in move.target.volumes):
+            content, source = world.moves.data.on(volume_id), view.pods[name].reservation
+            if source is None:
+                return False
+            has_source = any(world.holds(each, source) for each in world.agents if not each.removed)
+            return bool(content.writes) and not content.marked and not has_source
+    return False
 
 
 def _waits_on_a_running_machine(world: "World", name: str) -> bool:
@@ -100,6 +115,12 @@ def _waits_on_a_running_machine(world: "World", name: str) -> bool:
     same_name = (each for each in world.agents if each.hostname == held.hostname)
     usable = (each for each in same_name if each.reachable and each.id not in world.master.gone)
     return any(world.holds(each, held) for each in usable)
+
+
+def _peers_that_refill(world: "World", name: str) -> list[str]:
+    """Return the instances that serve, if they are enough to fill an empty volume."""
+    spec, peers = world.target.pod(type_of(name)), _serving_peers(world, name)
+    return peers if spec.min_serving_copies and len(peers) >= spec.min_serving_copies else []
 
 
 def _serving_peers(world: "World", name: str) -> list[str]:

@@ -200,6 +200,7 @@ _STEPS = {
     # The simulated disks, images, repositories and records have no repair.
     r"Repair or mount the disk|Repair or bring back the volume": OutsideSteps.impossible,
     r"To keep the newer data|Fix the cause that `holdfast .*explain": OutsideSteps.impossible,
+    r"An unfinished move has left volume": OutsideSteps.impossible,
     # These name a way that is not open yet, or that is only for a worse case.
     r"After `holdfast .*adopt finish`|Only if the data of the surviving": OutsideSteps.impossible,
     r"First move the instance that|The removed instance \S+ has left": OutsideSteps.impossible,

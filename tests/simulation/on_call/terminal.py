@@ -65,7 +65,7 @@ class Terminal:
             return "No scheduler answers."
         screen, self._typed_at = _Screen(answer), self._world.clock.now
         words = shlex.split(line)[1:]
-        if self._is_one_of_many and "-s" not in words:
+        if self._is_one_of_many and words == ["status"]:  # Any other command was printed.
             words = ["-s", self._world.spec.name, *words]
         with self._surroundings(screen), suppress(SystemExit):
             main(words, "holdfast")

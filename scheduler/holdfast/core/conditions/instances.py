@@ -361,7 +361,8 @@ class _InstanceDiagnosis:
         restore = failing_restore(self._view, self._name)
         if restore is None or not restore.lasting:
             return None
-        return self._condition(ConditionCode.RESTORE_FAILING, restore.cause, self._explain_command)
+        text = f"{restore.cause}{self._rollback_suffix()}"
+        return self._condition(ConditionCode.RESTORE_FAILING, text, self._explain_command)
 
     def _check_crash_loop(self) -> Condition | None:
         """Check whether a task has failed at least twice in a row."""
@@ -394,7 +395,18 @@ class _InstanceDiagnosis:
         if seconds < STALLED_SECONDS and not self._fits_no_agent(seconds):
             return None
         text = f"{self._name} has not started for {duration(seconds)}{self._wait_reason_suffix()}"
+        text += self._rollback_suffix()
         return self._condition(ConditionCode.INSTANCE_STALLED, text, self._explain_command)
+
+    def _rollback_suffix(self) -> str:
+        """Return a sentence if an unfinished update may be why the instance finds no new agent."""
+        view = self._view
+        is_updating = view.deployed_config_id not in (None, view.target_id)
+        if not is_updating or self._pod is None or self._pod.reservation is not None:
+            return ""
+        return (
+            ". If the unfinished update asks for what no agent has, type `holdfast update rollback`"
+        )
 
     def _fits_no_agent(self, waited_seconds: float) -> bool:
         """Return whether the instance still lacks an agent after all agents have made an offer."""

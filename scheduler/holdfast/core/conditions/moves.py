@@ -71,8 +71,9 @@ def of_moves(view: View, instance_conditions: Collection[Condition]) -> Iterator
     }
     for name, move in view.moves.items():
         is_down = name in not_serving
-        if move.phase in ENDED_MOVE_PHASES and is_down and name in view.doubted_moves:
-            yield from _of_doubted_move(view, move)
+        if is_down and (why := why_ended_move_keeps_down(view, name)):
+            text, command = f"{name} does not start: {why}", f"holdfast explain {name}"
+            yield _move_condition(view, move, ConditionCode.MOVE_BLOCKED, move.since, text, command)
         if move.phase is MovePhase.FAILED:
             yield from _of_failed_move(view, move)
         elif move.phase is MovePhase.SWITCHED and is_down:
@@ -89,13 +90,18 @@ def _under_way_condition(view: View, move: Move) -> Condition:
     return _move_condition(view, move, ConditionCode.MOVING, requested_at, text, "")
 
 
-def _of_doubted_move(view: View, move: Move) -> Iterator[Condition]:
-    """Yield a condition if the instance stays down because its move may have switched after all."""
-    pod = view.pods.get(move.pod)
-    if pod is not None and (why := why_doubt_blocks_start(pod, move)):
-        text = f"{move.pod} does not start: {why}"
-        command = f"holdfast explain {move.pod}"
-        yield _move_condition(view, move, ConditionCode.MOVE_BLOCKED, move.since, text, command)
+def why_ended_move_keeps_down(view: View, name: str) -> str | None:
+    """Return what an operator must settle about a move that may have switched after all.
+
+    Return None while the source's agent is lost. The target may then be all that is left of the
+    data, and the text would advise to destroy it.
+    """
+    move, pod = view.moves.get(name), view.pods.get(name)
+    if name not in view.doubted_moves or move is None or move.phase not in ENDED_MOVE_PHASES:
+        return None
+    if pod is None or (pod.reservation and pod.reservation.agent_id in view.unreachable_agents):
+        return None
+    return why_doubt_blocks_start(pod, move)
 
 
 def _of_failed_move(view: View, move: Move) -> Iterator[Condition]:

@@ -218,7 +218,8 @@ class MoveCleanup:
 def _may_be_the_only_copy(move: Move) -> bool:
     """Return whether the source's agent was lost in a last pass, which may have ended the copy."""
     sender = move.session.sender if move.session is not None else None
-    if move.stopped_at is None or sender is None:
+    has_begun_last_pass = move.stopped_at is not None or move.offline
+    if sender is None or not has_begun_last_pass:
         return False
     return sender.state in UNCERTAIN_STATES or sender.state is TaskState.GONE_BY_OPERATOR
 

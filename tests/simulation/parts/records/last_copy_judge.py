@@ -77,7 +77,9 @@ class LastCopyJudge:
         kept = {id_ for id_, at in self._seen.items() if now - at < NEWS_SECONDS}
         kept -= spare | destroyed
         for id_ in sorted(spare & there):
-            if self._rows({id_}) - self._rows(kept):
+            # Whoever destroys the source of an unfinished move has given its rows up by name.
+            given_up = world.judge.ordered if world.judge.is_half_copy(id_) else set()
+            if self._rows({id_}) - self._rows(kept | given_up):
                 self._violate(f"volume {id_} has the last copy of rows, and nothing says so")
         for agent in (known.agent for known in world.master.agents.values()):
             own = there & agent.volumes.keys()

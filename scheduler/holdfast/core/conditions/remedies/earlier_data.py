@@ -32,7 +32,7 @@ from holdfast.core.instances.ownership import was_never_adopted
 from holdfast.core.placement.constraints import first_refusal
 from holdfast.core.progress.replicated import replicated_volumes_of
 from holdfast.core.records.backup_runs import ResultCode
-from holdfast.core.records.causes import CauseCode
+from holdfast.core.records.causes import KEEP_HALF_COPY, CauseCode
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.index import PeerLocations
 from holdfast.core.records.pods import Pod, Retired
@@ -96,6 +96,19 @@ class EarlierData:
         if _share_their_data(spec):
             yield from self._revive_removed_instance(spec)
         yield from self._restore_newest_backup(pod, spec)
+        yield from self._look_at_kept_targets(pod)
+
+    def _look_at_kept_targets(self, pod: Pod) -> Iterator[Remedy]:
+        """Yield the copies that unfinished moves have left. No task can start on those."""
+        for retired in self._retired_by_instance.get(pod.name, ()):
+            reason = retired.reason
+            is_kept = reason.code is CauseCode.HALF_COPY and reason.subject == KEEP_HALF_COPY
+            if is_kept and retired.reservation.volumes:
+                text = (
+                    f"An unfinished move has left volume {retired.reservation.volumes[0].id} on"
+                    f" {retired.reservation.hostname}. Look there for files that you can copy back"
+                )
+                yield Remedy(RemedyKind.BY_HAND, text, data_until=0.0)
 
     def instead_of_restore(self, pod: Pod) -> Iterator[Remedy]:
         """Yield the alternatives to a failing restore: the previous volumes, or another backup."""
@@ -266,7 +279,7 @@ class EarlierData:
         `holdfast restore latest` would try that backup again. The half restored volumes that were
         retired remember such failures. If older backups have failed too, return the last of those.
         """
-        failed_ids = {unrestorable_backup_id(e.former_record) for e in self._view.retired.values()}
+        failed_ids = self._unrestorable_ids
         began_by_id = self._recent_backups.get(target, {})
         newest_first = sorted(began_by_id, key=lambda backup_id: -began_by_id[backup_id])
         failed_in_a_row = list(takewhile(lambda backup_id: backup_id in failed_ids, newest_first))
@@ -289,9 +302,16 @@ class EarlierData:
         newest_id = max(older_ids, key=lambda backup_id: began_by_id[backup_id])
         began = began_by_id[newest_id]
         text = f"{_restore_phrase(spec)} the backup from {self._age(began)} ago instead"
-        return Remedy(
-            RemedyKind.RESTORE, text, ("restore", newest_id), confirm=target, data_until=began
-        )
+        arguments: tuple[str, ...] = ("restore", newest_id)
+        backups = [task.backup for task in spec.tasks if task.backup]
+        if backups and all(backup.knows_times for backup in backups):
+            text += ", with all that was archived since"
+            arguments += ("--time", "latest")
+        return Remedy(RemedyKind.RESTORE, text, arguments, confirm=target, data_until=began)
+
+    @cached_property
+    def _unrestorable_ids(self) -> set[str | None]:
+        return {unrestorable_backup_id(each.former_record) for each in self._view.retired.values()}
 
     @cached_property
     def _recent_backups(self) -> dict[str, dict[str, float]]:

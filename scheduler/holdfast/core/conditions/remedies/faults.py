@@ -14,7 +14,7 @@ from enum import Enum, auto
 
 from holdfast.core.conditions.codes import ConditionCode
 from holdfast.core.conditions.condition import Condition
-from holdfast.core.conditions.crash_loop import CrashLoop, crash_loop
+from holdfast.core.conditions.crash_loop import LASTING_FAILURES, CrashLoop, crash_loop
 from holdfast.core.instances.ownership import may_be_given_back
 from holdfast.core.records.external_writers import unreachable_writers
 from holdfast.core.records.failures import FailureKind
@@ -23,8 +23,6 @@ from holdfast.core.records.task_records import Task
 from holdfast.core.recovery.decision import RecoveryChoice
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import STALLED_SECONDS, View
-from holdfast.service.changes import executor_changed
-from holdfast.service.model import PodSpec
 
 NOT_READY_SECONDS = 300.0
 """A server that runs, but is not ready for this long, is not expected to become ready."""
@@ -51,7 +49,7 @@ class LastingFault(Enum):
     RESTORE_FAILS = auto()
     """The restore from a backup fails."""
     UPDATE_FAILS = auto()
-    """The instance fails, or fits no agent, with the definition of the update that is under way."""
+    """The instance fails with the definition of the update that is under way."""
     CANNOT_START = auto()
     """A task keeps failing, and other volumes would not help. For example, the task lacks memory,
     or it is only a helper of the server."""
@@ -92,9 +90,8 @@ def lasting_fault(view: View, pod: Pod, conditions: Sequence[Condition]) -> Last
     1. Its removal is stuck.
     2. Its image in Ceph is unusable.
     3. Its agent is lost, or a task on a lost agent may still write to its external volume.
-    4. It needs a new agent, and no agent has what an unfinished update asks for.
-    5. A volume is wrong, gone or full, a restore fails, or the disk gives errors.
-    6. Its tasks crash, or are not ready.
+    4. A volume is wrong, gone or full, a restore fails, or the disk gives errors.
+    5. Its tasks crash, or are not ready.
     """
     condition_by_code = {condition.code: condition for condition in conditions}
     if ConditionCode.PLAN_STUCK in condition_by_code:
@@ -109,8 +106,6 @@ def lasting_fault(view: View, pod: Pod, conditions: Sequence[Condition]) -> Last
         return LastingFault.SECOND_WRITER
     if ConditionCode.VOLUME_MISMATCH in condition_by_code and _is_being_retried(view, pod):
         return None  # The operator may have put the right disk back. The new launch will show it.
-    if _fits_no_agent_since_update(view, pod):
-        return LastingFault.UPDATE_FAILS  # Also a restore or a replacement waits for an agent.
     for code, fault in _FAULT_BY_CODE.items():
         if code in condition_by_code:
             return fault
@@ -122,19 +117,6 @@ def lasting_fault(view: View, pod: Pod, conditions: Sequence[Condition]) -> Last
     if has_disk_error and not pod.data_outlives_agent:
         return LastingFault.DISK_FAULTY
     return _fault_of_tasks(view, pod, condition_by_code)
-
-
-def _fits_no_agent_since_update(view: View, pod: Pod) -> bool:
-    """Return whether all agents have long refused the instance, whose needs an update changes."""
-    waited_seconds = view.taken_at - view.starting_since.get(pod.name, view.taken_at)
-    if pod.reservation is not None or waited_seconds < STALLED_SECONDS:
-        return False
-    explanation = view.explanations.get(pod.name)
-    previous_spec = _spec_before_update(view, pod)
-    if previous_spec is None or explanation is None or not explanation.agents:
-        return False
-    spec = next((spec for spec in view.service.pods if spec.type == pod.type), previous_spec)
-    return spec.placement != previous_spec.placement or executor_changed(previous_spec, spec)
 
 
 def _is_being_retried(view: View, pod: Pod) -> bool:
@@ -247,13 +229,16 @@ def _is_trying_another_definition(view: View, pod: Pod, failed_task: Task) -> bo
 
 
 def _has_other_cause_than_update(view: View, pod: Pod, failed_task: Task) -> bool:
-    """Return whether the task already failed before the update, and runs with it elsewhere.
+    """Return whether the task kept failing before the update, and runs with it elsewhere.
 
     A rollback would then not help this instance, and may break the instances that need the update.
     """
     updated_at = view.revisions[-1].at if view.revisions else None
-    failure = failed_task.last_failure
-    if not updated_at or failure is None or failure.first >= updated_at:
+    series = failed_task.last_failure
+    if not updated_at or series is None or series.first >= updated_at:
+        return False
+    # `failure_count` begins anew with another definition, while the series goes on.
+    if series.times - failed_task.failure_count < LASTING_FAILURES:
         return False
     peers = (other for other in view.pods.values() if other.type == pod.type and other is not pod)
     same_tasks = (peer.task(failed_task.name) for peer in peers)
@@ -262,9 +247,10 @@ def _has_other_cause_than_update(view: View, pod: Pod, failed_task: Task) -> boo
 
 def _runs_unproven_update(view: View, pod: Pod) -> bool:
     """Return whether an unfinished update has added the instance, or changed its failing tasks."""
-    if not _is_update_unfinished(view):
+    last_deployed = view.configs.get(view.deployed_config_id) if view.deployed_config_id else None
+    if last_deployed is None or view.deployed_config_id == view.target_id:
         return False
-    previous_spec = _spec_before_update(view, pod)
+    previous_spec = next((spec for spec in last_deployed.pods if spec.type == pod.type), None)
     if previous_spec is None or pod.index >= previous_spec.count:
         return True
     # A task with a `plan_run` was started by a plan of svc.yml, and not by the update.
@@ -272,15 +258,3 @@ def _runs_unproven_update(view: View, pod: Pod) -> bool:
     return any(
         view.spec_at_launch(pod, task).tasks != previous_spec.tasks for task in failing_tasks
     )
-
-
-def _is_update_unfinished(view: View) -> bool:
-    return view.deployed_config_id in view.configs and view.deployed_config_id != view.target_id
-
-
-def _spec_before_update(view: View, pod: Pod) -> PodSpec | None:
-    """Return the pod's last deployed definition while an update is unfinished, and else None."""
-    if view.deployed_config_id is None or not _is_update_unfinished(view):
-        return None
-    last_deployed = view.configs[view.deployed_config_id]
-    return next((spec for spec in last_deployed.pods if spec.type == pod.type), None)

@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterator
 
 from holdfast.core.conditions.crash_loop import failed_tasks
 from holdfast.core.conditions.missing_reports import running_since
+from holdfast.core.conditions.moves import why_ended_move_keeps_down
 from holdfast.core.conditions.remedies.faults import LastingFault
 from holdfast.core.conditions.remedies.remedy import Remedy, RemedyKind
 from holdfast.core.conditions.volume_space import growth_arguments
@@ -24,7 +25,6 @@ from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.volumes import AnyVolume, volumes_of
 from holdfast.core.records.external_writers import unreachable_writers, writer_hosts
 from holdfast.core.records.failures import FailureKind
-from holdfast.core.records.move_doubt import why_doubt_blocks_start
 from holdfast.core.records.moves import ENDED_MOVE_PHASES
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.unrecorded import OUTDATED_RECORDS_ADVICE
@@ -45,9 +45,7 @@ def repairs_for(view: View, pod: Pod, fault: LastingFault) -> list[Remedy]:
 
 def _for_doubted_move(view: View, pod: Pod) -> Iterator[Remedy]:
     """Yield the step without which no repair could start the instance on its volumes."""
-    if pod.name not in view.doubted_moves:
-        return
-    if why := why_doubt_blocks_start(pod, view.moves.get(pod.name)):
+    if why := why_ended_move_keeps_down(view, pod.name):
         yield Remedy(RemedyKind.BY_HAND, f"First settle why it may not start: {why}")
 
 
