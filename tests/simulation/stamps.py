@@ -12,7 +12,8 @@ class Stamps:
     """Does for the executors of one machine what `stamps/step.py` and `stamps/keeper.py` do.
 
     A write takes no time. The parts for moves and backups judge unfinished volumes themselves, so
-    only a wrong or a vanished volume keeps a task from starting here.
+    only a wrong or a vanished volume keeps a task from starting here. So does a half restored one
+    if the records were replaced, because the scheduler then relies on the executor.
     """
 
     has_attributes = True
@@ -42,6 +43,8 @@ class Stamps:
             judge.refused(task, launch, found)
             return refusal
         if refusal is not None and "vanished" in refusal.message:
+            return refusal
+        if refusal is not None and refusal.causes.restore_mark and judge.has_other_records:
             return refusal
         for each in expected:
             stamping = executor.stamping[each.volume]

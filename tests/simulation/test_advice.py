@@ -18,16 +18,24 @@ def played(service, faults, seed=1):
 
 
 @pytest.mark.parametrize(
-    ("seed", "faults", "advice"),
+    ("service", "seed", "faults", "advice"),
     [
         pytest.param(
-            6386,
+            *("encryption", 22091),
+            "22.23:plain_folder:7174,24:different:7997,24:link_cut:6728,"
+            "24:switched/return_to_source:6079,25:pod_move_to:4424,61.17:status_lost:4908,"
+            "85.7:switched/gone_while_cut/target:6714,97.03:gone_while_cut:116",
+            "Start it with an EMPTY volume",
+            id="a volume that could not be unlocked is on an agent that is marked gone",
+        ),
+        pytest.param(
+            *("mixed", 6386),
             "70:adopted/removed:9164,300:kill:0",
             "db-2 is down: Mesos has lost its agent host-3",
             id="a new scheduler finds the lost agent of an instance without tasks",
         ),
         pytest.param(
-            4820,
+            *("mixed", 4820),
             "70:reserved/kill:1925,70:reserved/kill:9235,70:reserved/pod_replace:4125,"
             "70:reserved/power_loss_new_id:5734,70:switched/set_back:3991,"
             "88.19:master_failover:4067,121.63:snapshot_machines:7974,148.91:kill:9263,"
@@ -40,8 +48,8 @@ def played(service, faults, seed=1):
         ),
     ],
 )
-def test_a_wait_that_does_not_end_by_itself_gets_advice(seed, faults, advice):
-    outcome = run(seed, parsed(faults), service="mixed")
+def test_a_wait_that_does_not_end_by_itself_gets_advice(service, seed, faults, advice):
+    outcome = run(seed, parsed(faults), service=service)
     assert not outcome.violations
     assert advice in "\n".join(outcome.trace)
 

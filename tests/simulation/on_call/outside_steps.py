@@ -44,7 +44,7 @@ class OutsideSteps:
         return None
 
     def prepare(self, advice: Advice) -> str | None:
-        if "--storage" in advice.command and self._world.moves is None:
+        if self._world.moves is None and self._copies_volumes(advice.command):
             return None  # Only with the part `moves` can the simulated agents copy a volume.
         self._subject = advice.context
         for pattern, step in _PREPARATIONS.items():
@@ -59,6 +59,12 @@ class OutsideSteps:
         if "confirm that this task has stopped" in question:
             self._turn_writers_off(question)
         return True
+
+    def _copies_volumes(self, command: str) -> bool:
+        if not re.search("pod move|--move", command) or "--cancel" in command:
+            return False
+        pods = self._world.newest.view.pods.values()
+        return "--storage" in command or any(pod.local_volumes for pod in pods)
 
     def _turn_writers_off(self, text: str) -> None:
         for agent in self._world.agents:

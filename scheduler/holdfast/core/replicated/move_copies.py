@@ -55,6 +55,8 @@ def marked_if_abandoned(ledger: Ledger, volume: ReplicatedVolume) -> ReplicatedV
     """
     if not is_only_a_copy(volume) or volume.destroy or volume.foreign:
         return volume
+    if ledger.replicas.why_unavailable(volume.storage):
+        return volume  # Only the storage can show that the volume was not used later.
     # A new scheduler *doubts* each unfinished move until it knows that its records are current.
     move_may_have_switched = volume.pod in ledger.observed.doubted_moves
     if is_target_of_move(ledger, volume) or move_may_have_switched:

@@ -55,6 +55,8 @@ class RestoreJudge:
         for name, made in sources.items():
             if volume := volume_of(pods[name]):
                 self._chosen[volume] = made
+        if all(volume_of(pods[name]) in self.in_doubt for name in sources):
+            return  # A mark on the volume lets a restore go on that was chosen long ago.
         if any(
             name not in before or before[name].restore_source != pods[name].restore_source
             for name in sources

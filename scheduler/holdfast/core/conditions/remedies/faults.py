@@ -147,11 +147,12 @@ def _has_lost_its_agent(view: View, pod: Pod) -> bool:
     # The recovery has a decision for each failed instance. Its cause is DOWN if only tasks failed.
     decision = view.recovery_decisions.get(pod.name)
     if decision is not None and decision.cause is FailureCause.MARKED_GONE:
-        # An instance on an agent that is marked gone is normally replaced automatically, so it
-        # needs no remedy. There are two exceptions. The recovery may ask an operator. Or Holdfast
-        # is taking the instance over from dcos-commons or Marathon, and may still give it back.
-        # Such an instance must keep its volumes, so it is never replaced automatically.
-        return decision.choice is RecoveryChoice.ASK or may_be_given_back(pod)
+        # An instance on an agent that is marked gone is normally replaced at once, so it needs no
+        # remedy. But the recovery may ask an operator, or meet an obstacle that lasts, such as a
+        # volume that could not be unlocked. And an instance that Holdfast may still give back to
+        # dcos-commons or Marathon must keep its volumes, so it is never replaced automatically.
+        is_overdue = view.taken_at - decision.since >= STALLED_SECONDS
+        return decision.choice is RecoveryChoice.ASK or is_overdue or may_be_given_back(pod)
     if decision is not None and decision.cause is not FailureCause.DOWN:
         return decision.cause is FailureCause.UNREACHABLE
 
