@@ -186,9 +186,10 @@ class Moves(Part):
         """
         made = self.judge.targets[volume]
         restarted = any(each.runs_since > made for each in self.world.schedulers[:-1])
-        has_lost_an_agent = False
+        former_ids = any("." in agent.id for agent in self.world.agents)  # as in agent-2.1
+        has_lost_an_agent = former_ids or bool(self.world.master.gone)
         for line in self.world.trace:
-            has_lost_an_agent |= bool(re.search(r"master: .*(unreachable|gone)", line))
+            has_lost_an_agent |= bool(re.search(r"master: .* unreachable", line))
             if found := KEPT.search(line):
                 ids = found[1].split(", ")
                 if volume in ids and (
