@@ -164,6 +164,9 @@ class AdoptionJudge(Judge):
             self.violate("TURN", f"{pod.name} is stopped while {busy} have no scheduler")
         if not plans._serves(former) or not (wanted or self.old.was_running):
             return
+        ran = {task.id for task in former.tasks if task.running}
+        if any(task.id in ran and task.dead and task.failure_count for task in pod.tasks):
+            return  # It has failed in the same step, so it is not stopped on purpose.
         down = [e for e in others if not plans._serves(e) or plans._started_again(e, spec)]
         has_gone = [
             e for e in down if wanted and stage_of(e) is AdoptionStage.ADOPTED and e.adoption.wanted
