@@ -75,7 +75,8 @@ class Triggers(Part):
     def prove(self):
         """All work that is owed gets done. Then the schedule becomes rare, and all is silent."""
         deadline = self.clock.now + CATCH_UP_SECONDS
-        self.world.on_call.act()
+        while self.clock.now < deadline and self.world.on_call.act():  # Each plan may be paused.
+            self.clock.run_until(self.clock.now + 2.0)
         while not self.judge.violations and (undone := list(self._undone())):
             if self.clock.now > deadline:
                 self.judge.violate("OWED", "; ".join(undone))
