@@ -9,8 +9,8 @@ The main rule is that a target is destroyed only if it surely has nothing but a 
 ZooKeeper was restored from a backup, a move that seems unfinished may have switched long ago, and
 its target has the newest data. A scheduler that loads an unfinished move therefore *doubts* it. The
 move's *witnesses* are the tasks that would have ended before a switch: those of the instance and of
-the session. If Mesos reports that a witness still runs, or has only just ended, there was no
-switch, and the doubt ends. `observed.doubted_moves` has their ids, by instance name.
+the session. If Mesos reports that a witness still runs, there was no switch, and the doubt ends.
+`observed.doubted_moves` has their ids, by instance name.
 """
 
 from collections.abc import Callable

@@ -176,13 +176,15 @@ def protect_target_if_switched(ledger: Ledger, status: TaskStatus) -> None:
 def end_doubt_if_not_switched(ledger: Ledger, status: TaskStatus) -> None:
     """End the doubt about a move if the update shows that the move has not switched.
 
-    The doubt lists the recorded tasks that must all end before a switch, and their last updates are
-    acknowledged right after they end. So there was no switch if such a task still runs, or has an
-    unacknowledged update. TASK_UNREACHABLE shows nothing: Mesos gives that answer for any task on
-    an unreachable agent.
+    The doubt lists the recorded tasks that must all end before a switch. So there was no switch if
+    such a task still runs.
+
+    The end of such a task shows nothing, even if its update is unacknowledged: an earlier scheduler
+    may have learned of the end by reconciliation, and switched before the agent repeated the
+    update. TASK_UNREACHABLE shows nothing either: Mesos gives that answer for any task on an
+    unreachable agent.
     """
-    needs_acknowledgement = status.uuid is not None
-    if not is_live_status(status) and not needs_acknowledgement:
+    if not is_live_status(status):
         return
     doubted_moves = ledger.observed.doubted_moves
     for instance, task_ids in list(doubted_moves.items()):
