@@ -28,6 +28,7 @@ from holdfast.agent.backup.restic_runner import OPEN_SECONDS, Options, Runner
 from holdfast.agent.backup.restic_urls import URL, must_be_shared, path_of
 from holdfast.agent.backup.rules.contents import Partial, Snapshot, backups_in
 from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
+from holdfast.agent.backup.rules.stream import Block
 from holdfast.agent.backup.rules.work import FORMER_PASSWORD, PASSWORD
 
 SAME_PLACE = 64 << 20
@@ -198,9 +199,13 @@ class Restic:
             self._locks.wait(ended, begun, alone=False)
 
     def read(self, snapshot: str, file: str) -> Iterator[bytes]:
+        return map(bytes, self.stream(snapshot, file, 0))
+
+    def stream(self, snapshot: str, file: str, unread: int) -> Iterator[Block]:
         words, length = _dump(snapshot, file), 0
         with self._runner.start(words, self._url()) as call:
-            for block in call.blocks():
+            blocks: Iterable[Block] = chain(call.unread_blocks(unread), call.blocks())
+            for block in blocks:
                 length += len(block)
                 yield block
             ended = call.end()

@@ -19,7 +19,7 @@ from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
 
 from holdfast.agent.backup import ending
 from holdfast.agent.backup.commands import die_with_parent
-from holdfast.agent.backup.pipes import read_block
+from holdfast.agent.backup.pipes import BlockInPipe, read_block, unread
 from holdfast_executor.linux.processes import read_process
 
 BLOCK = 1 << 20
@@ -171,15 +171,30 @@ class Call:
 
     def blocks(self) -> Iterator[bytes]:
         """End its input, and yield its output. `end` tells whether that was all."""
+        for pipe in self._whenever_readable():
+            if not (block := read_block(pipe)):
+                return
+            yield block
+
+    def unread_blocks(self, length: int) -> Iterator[BlockInPipe]:
+        """Yield up to so many bytes of its output without reading them. `blocks` has the rest."""
+        for pipe in self._whenever_readable():
+            if not (size := min(unread(pipe), length)):
+                return
+            length -= size
+            block = BlockInPipe(pipe, size)
+            yield block
+            bytes(block)  # drops what its consumer has not taken
+
+    def _whenever_readable(self) -> Iterator[int]:
+        """End its input. Yield the pipe of its output each time that can be read, up to a limit."""
         ending.must_go_on()
         self._input.close()
         widen(self._output.fileno())
         with suppress(Broke):
-            while True:
+            while not self._waited:
                 self._wait_for(self._output.fileno(), select.POLLIN)
-                if not (block := read_block(self._output.fileno())):
-                    return
-                yield block
+                yield self._output.fileno()
 
     def end(self) -> Ended:
         """End its input, and return what came of it."""

@@ -14,10 +14,11 @@ from holdfast.agent.backup.commands import NO_IMAGE, failed_with, running
 from holdfast.agent.backup.failed_lines import FailedLines
 from holdfast.agent.backup.isolation import NOT_ISOLATED
 from holdfast.agent.backup.output import Output
-from holdfast.agent.backup.pipes import unread
+from holdfast.agent.backup.pipes import BlockInPipe, unread
 from holdfast.agent.backup.read_only import ReadOnlyFiles
 from holdfast.agent.backup.restic_call import LOOK_SECONDS, widen
 from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
+from holdfast.agent.backup.rules.stream import Block
 
 KILLED = (-signal.SIGKILL, 128 + signal.SIGKILL)
 """The exit codes of a command that was killed, as the kernel does if memory runs out."""
@@ -48,18 +49,18 @@ class Volumes:
     def result(self) -> str:
         return self._output.result()
 
-    def fill(self, command: str, blocks: Iterator[bytes], variables: Mapping[str, str]) -> int:
+    def fill(self, command: str, blocks: Iterator[Block], variables: Mapping[str, str]) -> int:
         if command:
             return self._read("restore", command, {**self._environment, **variables}, blocks)
         read_only = ReadOnlyFiles()
-        blocks = blocks if os.geteuid() == 0 else read_only.taken_from(blocks)
+        blocks = blocks if os.geteuid() == 0 else read_only.taken_from(map(bytes, blocks))
         real = () if self._isolate else self._paths  # a test restore must not reach them
         taken = self._read("", files.unpack(real), NO_IMAGE, blocks)
         self._output.note_lost_attribute(read_only.set_attributes(self._place))
         return taken
 
     def _read(
-        self, key: str, command: str, environment: Mapping[str, str], blocks: Iterator[bytes]
+        self, key: str, command: str, environment: Mapping[str, str], blocks: Iterator[Block]
     ) -> int:
         reading, writing = os.pipe()
         with open(reading, "rb", 0), open(writing, "wb", 0) as pipe:
@@ -106,7 +107,7 @@ class Volumes:
         raise failed_with(name, code, words)
 
 
-def _feed(process: subprocess.Popen[bytes], pipe: int, blocks: Iterator[bytes]) -> int:
+def _feed(process: subprocess.Popen[bytes], pipe: int, blocks: Iterator[Block]) -> int:
     """Write the blocks for as long as the process lives, and return how many bytes that were."""
     widen(pipe)
     os.set_blocking(pipe, False)
@@ -114,11 +115,14 @@ def _feed(process: subprocess.Popen[bytes], pipe: int, blocks: Iterator[bytes]) 
     ready.register(pipe, select.POLLOUT)
     written = 0
     for block in blocks:
-        left = memoryview(block)
-        while left:
-            if ready.poll(LOOK_SECONDS * 1000):
+        left = block if isinstance(block, BlockInPipe) else memoryview(bytes(block))
+        while len(left):
+            if not ready.poll(LOOK_SECONDS * 1000):
+                if process.poll() is not None:
+                    return written
+            elif isinstance(left, BlockInPipe):
+                written += left.move_to(pipe)
+            else:
                 taken = os.write(pipe, left)
                 left, written = left[taken:], written + taken
-            elif process.poll() is not None:
-                return written
     return written

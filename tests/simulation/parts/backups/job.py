@@ -266,7 +266,7 @@ class Target:
     def fill(self, command: str, blocks: Iterator[bytes], variables: Mapping[str, str]) -> int:
         unpacks = command in ("", UNPACK)
         defect, taken = None, 0
-        for number, block in enumerate(blocks):
+        for number, block in enumerate(map(bytes, blocks)):
             if number == 0 and unpacks and block != TAR:
                 raise Failed(
                     "tar: This does not look like a tar archive", FailureCode.COMMAND_FAILED

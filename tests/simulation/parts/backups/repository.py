@@ -16,7 +16,9 @@ from typing import Protocol
 from holdfast.agent.backup.restic_runner import STALL_SECONDS
 from holdfast.agent.backup.rules.contents import Snapshot
 from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
+from holdfast.agent.backup.rules.stream import Block
 from tests.simulation.clock import Clock
+from tests.unit.core.repository.fakes import leaving_unread
 
 PASSWORD = "right"
 LOCK_SECONDS = 20.0
@@ -208,6 +210,9 @@ class Restic:
             if block not in folder.index or block not in folder.blocks or block in folder.corrupt:
                 raise self._failed("a block cannot be loaded", FailureCode.DAMAGED)
             yield block
+
+    def stream(self, snapshot: str, file: str, unread: int) -> Iterator[Block]:
+        return leaving_unread(self.read(snapshot, file), unread)
 
     def forget(self, snapshots: Sequence[str]) -> None:
         with self._locked(exclusive=True) as folder:

@@ -43,8 +43,21 @@ def marks_no_damaged_backup(patch):
 
 
 def trusts_the_end_of_a_read(patch):
-    def read(instance, repository, backup, meter):
+    def read(instance, repository, backup, meter, straight):
         yield from meter.through(repository.read(backup.id, restoring.file_in(backup.folder)))
+
+    patch.setattr(restoring, "_proven", read)
+
+
+def checks_only_the_digest(patch):
+    right = restoring._proven
+
+    def read(instance, repository, backup, meter, straight):
+        try:
+            yield from right(instance, repository, backup, meter, straight)
+        except Failed:
+            if meter.has_read_all:
+                raise
 
     patch.setattr(restoring, "_proven", read)
 
@@ -209,6 +222,7 @@ UNDELETED = "40:forget_fails:900," + ",".join(f"{at}:backup_now:0" for at in ran
 HALF = "40:command_loses_line:50,41:backup_now:0,80:replace_empty:0"
 ONE_FAILS = "50:command_fails:9999,51:backup_now:0,120:backup_now:0"
 CUT_SHORT = "60:server_outlasts_grace:300,61:backup_now:0,99:wait:0"
+CUT_READ = "40:read_cut:300,41:backup_restore:0,70:wait:0"
 KILLER = "14:command_exceeds_memory:300,150:wait:0"
 
 PLANTED = [
@@ -216,7 +230,8 @@ PLANTED = [
     (rests_on_lost_blocks, "COMPLETE", ALONE, "40:lose_block:0"),
     (marks_no_damaged_backup, "COMPLETE", ALONE, LOST),
     (reads_only_the_last_part_that_is_due, "READ", ALONE, CORRUPT),
-    (trusts_the_end_of_a_read, "RESTORED", ALONE, "40:read_cut:300,41:backup_restore:0,70:wait:0"),
+    (trusts_the_end_of_a_read, "RESTORED", ALONE, CUT_READ),
+    (checks_only_the_digest, "RESTORED", ALONE, CUT_READ),
     (restores_into_fewer_shards, "RESTORED", SHARDS, f"50:change_count:0,{RESTORE}"),
     (restores_by_the_method_of_today, "RESTORED", STOPS, f"50:change_method:0,{RESTORE}"),
     (takes_empty_volumes_for_restored, "RESTORED", ALONE, f"{MISPLACED},41:backup_verify:0"),
@@ -249,8 +264,9 @@ PLANTED = [
 
 
 @pytest.fixture(autouse=True)
-def short_grace(monkeypatch):
+def small_limits(monkeypatch):
     monkeypatch.setattr(damage, "GRACE", 30.0)
+    monkeypatch.setattr(restoring, "ALWAYS_READ", 0)
 
 
 @pytest.mark.slow

@@ -13,6 +13,13 @@ FOLDER = "shop/db-0/nightly"
 DAY = 24 * 3600
 
 
+def leaving_unread(blocks, length):
+    """Yield the blocks. Those within the first `length` bytes pass as an `UnreadBlock`."""
+    for block in blocks:
+        length -= len(block)
+        yield memoryview(block) if length >= 0 else block
+
+
 class Folder:
     """As restic, it stores no block again that its `index` names. `changes` counts its writes."""
 
@@ -73,6 +80,9 @@ class Folder:
             if block in self.corrupt or block in self.needed() - self.blocks:
                 raise Failed("a block cannot be read", FailureCode.DAMAGED)
             yield block
+
+    def stream(self, snapshot, file, unread):
+        return leaving_unread(self.read(snapshot, file), unread)
 
     def forget(self, snapshots):
         self.changes += 1

@@ -7,7 +7,7 @@ from contextlib import nullcontext
 
 import pytest
 
-from holdfast.agent.backup.rules import contents, damage, upkeep
+from holdfast.agent.backup.rules import contents, damage, restoring, upkeep
 from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.manifest import SavedVolume
 from holdfast.agent.backup.rules.work import Mode
@@ -63,6 +63,33 @@ def test_a_restore_of_other_bytes_fails_though_nothing_complains(db, arrives, re
     db.own.on_the_way = lambda _: arrives
     assert trouble(db, Mode.RESTORE, restore=restore) is FailureCode.DAMAGED
     assert db.marked
+
+
+@pytest.fixture
+def large(db, monkeypatch):
+    """Only the last block of its backup is always read."""
+    monkeypatch.setattr(restoring, "ALWAYS_READ", len(b"two"))
+    return db
+
+
+def test_a_restore_does_not_read_what_restic_has_verified(large):
+    large.do(Mode.RESTORE)
+    assert large.filled == [b"one", b"two"]
+    assert [isinstance(block, bytes) for block in large.filled] == [False, True]
+
+
+@pytest.mark.parametrize("arrives", [[], [b"one"], [b"one", b"two", b"more"]])
+def test_a_stream_of_another_length_fails_also_if_it_is_not_read(large, arrives):
+    large.own.on_the_way = lambda _: arrives
+    assert trouble(large, Mode.RESTORE) is FailureCode.DAMAGED
+    assert large.marked
+
+
+def test_other_bytes_fail_a_test_restore_and_each_restore_after_it(large):
+    large.own.on_the_way = lambda _: [b"onx", b"two"]
+    assert trouble(large, Mode.VERIFY) is FailureCode.DAMAGED
+    assert trouble(large, Mode.RESTORE) is FailureCode.DAMAGED
+    assert large.backups()[-1].verified is False
 
 
 def test_a_backup_without_a_manifest_must_have_the_length_that_restic_names(db):

@@ -7,6 +7,7 @@ from typing import Callable, ContextManager, Iterable, Iterator, Mapping, Protoc
 from holdfast.agent.backup.rules.caveats import Noticed
 from holdfast.agent.backup.rules.contents import Snapshot
 from holdfast.agent.backup.rules.stages import Stage
+from holdfast.agent.backup.rules.stream import Block
 
 
 class Repository(Protocol):
@@ -43,8 +44,12 @@ class Repository(Protocol):
     def length(self, snapshot: str) -> int:
         """Return the bytes of its file, as restic has counted them."""
 
-    def read(self, snapshot: str, file: str) -> Iterator[bytes]:
-        """Yield the content of the file. An end without an error proves nothing."""
+    def stream(self, snapshot: str, file: str, unread: int) -> Iterator[Block]:
+        """Yield the content of the file, of which the first `unread` bytes need not be read.
+
+        restic verifies each block against the digest that the snapshot has for it. But an end
+        without an error does not prove that all blocks have come.
+        """
 
     def forget(self, snapshots: Sequence[str]) -> None:
         """Try to remove snapshots, but no blocks. An end without an error proves nothing."""
@@ -56,7 +61,7 @@ class Repository(Protocol):
 class Target(Protocol):
     """Where a backup is restored: the volumes of the instance, or stand-ins for a test."""
 
-    def fill(self, command: str, blocks: Iterator[bytes], variables: Mapping[str, str]) -> int:
+    def fill(self, command: str, blocks: Iterator[Block], variables: Mapping[str, str]) -> int:
         """Hand the blocks to the command, or unpack them if that is "". Return how many bytes it
         has read. If `blocks` raises, it is killed before it sees the end of its input."""
 

@@ -19,8 +19,8 @@ from holdfast.agent.backup.rules.contents import Stored
 from holdfast.agent.backup.rules.failure_codes import Failed, FailureCode
 from holdfast.agent.backup.rules.ports import Instance, Repository, Target
 from holdfast.agent.backup.rules.stages import Stage
-from holdfast.agent.backup.rules.stream import Meter
-from holdfast.agent.backup.rules.work import LATEST, Work
+from holdfast.agent.backup.rules.stream import Block, Meter
+from holdfast.agent.backup.rules.work import LATEST, Mode, Work
 
 NOTES, BEGAN = "RESTORE_NOTES", "RESTORE_BEGAN"
 """Variables for the commands: the notes of the manifest as JSON, and when the backup began."""
@@ -33,6 +33,10 @@ T = TypeVar("T")
 TRAILER = 100
 """So many bytes may be left unread without a warning, such as the end of a compressed archive."""
 
+ALWAYS_READ = 16 << 20
+"""The last bytes of a backup always pass through this process, which must know how many of them
+are only zeros. So the digest of a smaller backup is checked in each restore."""
+
 
 def check_restore(work: Work, instance: Instance) -> str:
     """Prove that the backup is there and fits, before the server stops for its restore.
@@ -43,7 +47,7 @@ def check_restore(work: Work, instance: Instance) -> str:
     backup = _found(repository, work.backup_id)
 
     def read() -> None:
-        with closing(_proven(instance, repository, backup, Meter())) as blocks:
+        with closing(_proven(instance, repository, backup, Meter(), False)) as blocks:
             method.command_for(backup, work, b"".join(_beginning(backup, blocks)))
             if backup.damaged or not repository.is_whole():
                 try:
@@ -188,8 +192,8 @@ def _fill(
     work: Work, instance: Instance, repository: Repository, backup: Stored, target: Target
 ) -> list[Noticed]:
     """Return what was amiss. A `restore` may read only a part on purpose, so that is no failure."""
-    meter = Meter()
-    with closing(_proven(instance, repository, backup, meter)) as blocks:
+    meter, straight = Meter(), _may_go_straight(work, backup)
+    with closing(_proven(instance, repository, backup, meter, straight)) as blocks:
         first = _beginning(backup, blocks)
         command = method.command_for(backup, work, b"".join(first))
         taken = target.fill(command, chain(first, blocks), _variables(backup))
@@ -206,17 +210,29 @@ def _fill(
     return [Noticed(Caveat.INPUT_LEFT, f"`restore` has read {taken} bytes of {meter.length}")]
 
 
+def _may_go_straight(work: Work, backup: Stored) -> bool:
+    """Return whether the data may go from restic to its consumer without a second digest.
+
+    restic proves that each block is the one that it has stored, and the length proves that all have
+    come. The manifest's digest also proves that restic has stored what it was given. That takes
+    time, so it is left to test restores, for which no server waits. A backup that has failed one
+    must pass the same check now.
+    """
+    return work.mode is Mode.RESTORE and backup.verified is not False
+
+
 def _proven(
-    instance: Instance, repository: Repository, backup: Stored, meter: Meter
-) -> Generator[bytes, None, None]:
+    instance: Instance, repository: Repository, backup: Stored, meter: Meter, straight: bool
+) -> Generator[Block, None, None]:
     """Yield the data, and raise Failed in place of its end unless it is what was saved."""
     made, length = backup.manifest, _length(repository, backup)
+    unread = max(length - ALWAYS_READ, 0) if straight else 0
     instance.begin(Stage.READ, lambda: meter.length, length)
-    yield from meter.through(repository.read(backup.id, file_in(backup.folder)))
+    yield from meter.through(repository.stream(backup.id, file_in(backup.folder), unread))
     instance.begin(Stage.COMMAND, lambda: meter.length)
     if meter.length != length:
         why = f"{meter.length} of {length} bytes were read"
-    elif made is not None and meter.digest != made.digest:
+    elif made is not None and meter.has_read_all and meter.digest != made.digest:
         why = "what was read has another digest than what was saved"
     else:
         return
@@ -232,17 +248,17 @@ def _length(repository: Repository, backup: Stored) -> int:
     return backup.manifest.length if backup.manifest else repository.length(backup.id)
 
 
-def _beginning(backup: Stored, blocks: Iterator[bytes]) -> list[bytes]:
+def _beginning(backup: Stored, blocks: Iterator[Block]) -> list[bytes]:
     """Take the blocks by which a backup without a manifest is known."""
     taken = []
     for block in () if backup.manifest else blocks:
-        taken.append(block)
+        taken.append(bytes(block))
         if sum(map(len, taken)) >= method.HEADER:
             break
     return taken
 
 
-def _drain(blocks: Iterator[bytes]) -> None:
+def _drain(blocks: Iterator[Block]) -> None:
     for _ in blocks:
         pass
 
