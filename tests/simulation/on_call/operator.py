@@ -115,8 +115,11 @@ class Operator:
         self._typed_at.setdefault(_key(command, about), []).append(self._now())
         printed = self._terminal.run(command, partial(self._answer, command))
         if "Error: " in printed and "Stopped watching" not in printed:
-            refusal = printed.rpartition("Error: ")[2]
-            advised = (replace(each, context=about.text) for each in advice_in(refusal))
+            before, _, refusal = printed.rpartition("Error: ")
+            # `recover` asks about all instances, and names the one for which it was refused.
+            asked = before.rpartition("\n\n")[2]
+            context = asked if re.match(r"\w+-\d+: ", asked) else about.text
+            advised = (replace(each, context=context) for each in advice_in(refusal))
             any(self._follow(each, about) for each in advised)
         return True
 

@@ -8,7 +8,7 @@ from math import inf
 from holdfast.core.conditions.availability import AvailabilityState, service_availability
 from holdfast.core.conditions.codes import INFO, ConditionCode
 from holdfast.core.records.adoption import ADOPTION_PATH
-from holdfast.core.records.causes import REPLACEMENT_CODES
+from holdfast.core.records.causes import CODES_RELYING_ON_PEERS
 from holdfast.core.records.pods import AdoptionStage, Pod
 from holdfast.discovery.instances import listeners
 from holdfast.service.model import Goal
@@ -124,9 +124,12 @@ class AdoptionJudge(Judge):
         replaced = {
             volume["id"]
             for left in retired
-            if left["reason"]["code"] in REPLACEMENT_CODES
+            if left["reason"]["code"] in CODES_RELYING_ON_PEERS
             for volume in left["former"]["reservation"]["volumes"]
         }
+        for name in before.keys() - self.plans.pods.keys():
+            if replaced.intersection(before[name].volume_ids):  # `count` was lowered
+                self._has_left(before[name])
         for name, pod in self.plans.pods.items():
             former = before.get(name)
             # One transaction can have both the replacement and the new volumes.
