@@ -95,8 +95,12 @@ def _known_good_until(view: View, volume: ReplicatedVolume) -> float | None:
 
 
 def _kept_snapshots(view: View, volume: ReplicatedVolume) -> list[Snapshot]:
-    """Return the snapshots of the volume, except for those that are about to be removed."""
+    """Return the snapshots that `holdfast volumes restore` accepts.
+
+    It refuses those that are about to be removed, and all of an image that counts as missing, for
+    example because its claim is damaged.
+    """
     image = view.replicas.image_of(volume)
-    if image is None:
+    if image is None or why_image_missing(view.replicas, volume):
         return []
     return [snapshot for snapshot in image.snapshots if snapshot.name not in volume.drop]
