@@ -35,6 +35,13 @@ def played(service, faults, seed=1):
             id="a new scheduler finds the lost agent of an instance without tasks",
         ),
         pytest.param(
+            *("replicated", 34573),
+            "14.48:mounted/task_crash:2133,30:snapshot:0,44.25:claim_deleted:3037,"
+            "86.62:on/power_lost:1861",
+            "Start it with an EMPTY volume",
+            id="an image with a damaged claim has snapshots that cannot be restored",
+        ),
+        pytest.param(
             *("mixed", 4820),
             "70:reserved/kill:1925,70:reserved/kill:9235,70:reserved/pod_replace:4125,"
             "70:reserved/power_loss_new_id:5734,70:switched/set_back:3991,"

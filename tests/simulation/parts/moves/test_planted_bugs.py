@@ -16,7 +16,9 @@ from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.pods import DestroyIntent
 from holdfast.core.tasks import tracker
 from holdfast.mesos.messages import TaskState
+from tests.simulation.faults import parsed
 from tests.simulation.parts.moves.stories import MOVE, assert_is_found, one_in, story
+from tests.simulation.run import run
 
 
 def switches_without_equal_digests(patch):
@@ -114,6 +116,15 @@ def takes_unreachable_for_news(patch):
     forgets_a_lost_source(patch)
 
 
+def trusts_late_updates(patch):
+    notes = tracker.end_doubt_if_not_switched
+
+    def note_current(ledger, status):
+        notes(ledger, replace(status, state=TaskState.RUNNING) if status.uuid else status)
+
+    patch.setattr(tracker, "end_doubt_if_not_switched", note_current)
+
+
 def ignores_max_pause(patch):
     patch.setattr(runner, "SETTLE_SECONDS", 1000.0)
 
@@ -147,6 +158,19 @@ PLANTED = [
 @pytest.mark.parametrize("row", one_in(4, PLANTED), ids=lambda row: row[0].__name__)
 def test_a_planted_bug_is_seen(row, monkeypatch):
     assert_is_found(monkeypatch, story, *row)
+
+
+def test_a_repeated_update_of_an_ended_task_must_not_end_the_doubt(monkeypatch):
+    """The end of the task is known from a reconciliation long before its agent repeats it."""
+    faults = parsed(
+        "70:handing_over/copy_records:1989,70:handing_over/restore_zookeeper:6607,"
+        "70:handing_over/stop_all:2559,70:proven/new_version:8743,70:sealed/shred:5431,"
+        "72.08:pod_move_in_place:2535,75.81:crash:397,77.81:power_loss_new_id:4531,"
+        "105.35:folder_away:3849,110.58:scale:2518,129.51:restore_records:9154"
+    )
+    assert_is_found(
+        monkeypatch, lambda: run(30425, faults, service="mixed"), trusts_late_updates, "LASTCOPY"
+    )
 
 
 def test_the_page_lists_the_bugs():
