@@ -71,7 +71,8 @@ def of_moves(view: View, instance_conditions: Collection[Condition]) -> Iterator
     }
     for name, move in view.moves.items():
         is_down = name in not_serving
-        if is_down and (why := why_ended_move_keeps_down(view, name)):
+        should_run = is_down or _has_long_had_no_task(view, name)
+        if should_run and (why := why_ended_move_keeps_down(view, name)):
             text, command = f"{name} does not start: {why}", f"holdfast explain {name}"
             yield _move_condition(view, move, ConditionCode.MOVE_BLOCKED, move.since, text, command)
         if move.phase is MovePhase.FAILED:
@@ -82,6 +83,17 @@ def of_moves(view: View, instance_conditions: Collection[Condition]) -> Iterator
             yield _blocked_condition(view, move, is_down) or _under_way_condition(view, move)
     for host in view.evacuations:
         yield from _of_idle_evacuation(view, host)
+
+
+def _has_long_had_no_task(view: View, name: str) -> bool:
+    """Return whether no task of the instance has run for BLOCKED_SECONDS.
+
+    No other condition says so of an instance that is being removed, and must run its hook first.
+    """
+    pod = view.pods.get(name)
+    if pod is None or any(task.live for task in pod.tasks):
+        return False
+    return all(view.taken_at - task.since >= BLOCKED_SECONDS for task in pod.tasks)
 
 
 def _under_way_condition(view: View, move: Move) -> Condition:
