@@ -42,6 +42,18 @@ def played(service, faults, seed=1):
             id="an image with a damaged claim has snapshots that cannot be restored",
         ),
         pytest.param(
+            *("mixed", 36207),
+            "57.74:destroy_duplicate:3898,70:check-restore/crash:7761,70:fault/secret_changes:7159,"
+            "70:proven/store_slow:5019,70:proven/update:7555,70:reading/rebalance:8100,"
+            "70:recovering/destroy:800,70:recovering/rebalance:3529,"
+            "70:recovering/secret_changes:9269,70:restore/replace_empty:7997,"
+            "70:starting/rebalance:7312,70:switched/backup_now:4551,70:triggered/destroy:9906,"
+            "70:triggered/pod_move:8340,70:verify/destroy:5191,78.08:crash:9926",
+            "volumes destroy",
+            id="a doubted move keeps a removed instance from its hook",
+            marks=pytest.mark.slow,
+        ),
+        pytest.param(
             *("mixed", 4820),
             "70:reserved/kill:1925,70:reserved/kill:9235,70:reserved/pod_replace:4125,"
             "70:reserved/power_loss_new_id:5734,70:switched/set_back:3991,"

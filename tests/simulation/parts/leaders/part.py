@@ -25,9 +25,11 @@ HANDING_OVER = "handing_over"
 
 class AskingScheduler(Scheduler):
     """`all_answer_since` is since when each instance that runs has answered each time.
-    `has_ordered`: the last step had a command that may have changed a candidate afterwards."""
+    `has_ordered`: a command may have changed a candidate after it was chosen. It came in the same
+    step, or in the next one, which the engine decides while it stores the former."""
 
     has_answers = has_ordered = False
+    _commands_before = 0
     all_answer_since = inf
 
     def __init__(self, *arguments) -> None:
@@ -56,7 +58,9 @@ class AskingScheduler(Scheduler):
 
     def _note_offers(self, batch) -> None:
         super()._note_offers(batch)
-        self.has_ordered = sum(isinstance(event, od.Command) for event in batch) > 1
+        commands = sum(isinstance(event, od.Command) for event in batch)
+        self.has_ordered = self._commands_before + commands > 1
+        self._commands_before = commands
 
     def _ask(self, question: ef.ExternalRequest) -> None:
         if not isinstance(question, ef.RunSwitchover):
