@@ -1,6 +1,7 @@
 """Generates the references of commands and scheduler options from their help."""
 
 import inspect
+import sys
 from collections.abc import Iterator
 
 import click
@@ -22,18 +23,30 @@ COMMON = {
 """The help of options that cli.md explains once. They appear only in a command's usage."""
 
 
-def index() -> str:
+def reference() -> str:
+    """Return the index, the whole help of each command, and the aliases."""
+    return _index() + _details() + _aliases()
+
+
+def _index() -> str:
     """Return the tables of global options and of commands, in the groups of the help."""
-    shown = {each.info_name: each for each in _below(ROOT) if each.parent is ROOT}
+    shown = {str(each.info_name): each for each in _below(ROOT) if each.parent is ROOT}
     sections = [f"\n## Global options\n{_options(ROOT)}"]
     for group, summaries in GROUPS.items():
         rows = [_summary(shown[name], text) for name, text in summaries.items() if name in shown]
         sections.append(f"\n## {group.capitalize()}\n{table(('command', 'purpose'), rows)}")
+    listed = {name for summaries in GROUPS.values() for name in summaries}
+    others = [
+        _summary(context, context.command.short_help or "")
+        for name, context in sorted(shown.items())
+        if name not in listed
+    ]
+    sections.append(f"\n## For scripts\n{table(('command', 'purpose'), others)}")
     return "".join(sections)
 
 
-def commands() -> str:
-    """Return the whole help of each command, which only the website has."""
+def _details() -> str:
+    """Return the whole help of each command."""
     sections = []
     for context, original in _commands():
         name = context.command_path
@@ -43,6 +56,22 @@ def commands() -> str:
         if examples and not isinstance(context.command, click.Group):
             sections += ["\n", *examples]
     return "".join(sections)
+
+
+def _aliases() -> str:
+    """Return the table of the commands that work, but that the help hides."""
+    visible = {each.command.callback: each.command_path for each in reversed(list(_below(ROOT)))}
+    rows = []
+    for parent in (ROOT, *_below(ROOT)):
+        below = parent.command.commands if isinstance(parent.command, click.Group) else {}
+        for name, command in below.items():
+            if command.hidden:
+                same = command.callback and visible.get(command.callback)
+                summary = command.get_short_help_str(limit=sys.maxsize)
+                meaning = f"Same as `{same}`." if same else summary
+                rows.append((f"`{parent.command_path} {name}`", meaning))
+    introduction = "These names come from dcos-commons or earlier releases. The help omits them."
+    return f"\n## Aliases\n\n{introduction}\n{table(('alias', 'meaning'), sorted(rows))}"
 
 
 def scheduler_options() -> str:
@@ -62,7 +91,7 @@ def _commands() -> Iterator[tuple[click.Context, str]]:
 def _summary(context: click.Context, purpose: str) -> tuple[str, str]:
     below = sorted(f"`{each.info_name}`" for each in _below(context) if each.parent is context)
     subcommands = f" Subcommands: {', '.join(below)}." if below else ""
-    return f"`{context.info_name}`", purpose + subcommands
+    return f"[`{context.info_name}`](#holdfast-{context.info_name})", purpose + subcommands
 
 
 def _arguments(context: click.Context) -> list[str]:

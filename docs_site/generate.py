@@ -16,7 +16,7 @@ REFERENCE = Path(__file__).parent.parent / "docs" / "reference"
 MARK = "<!-- `python -m docs_site.generate` writes the rest of this page. -->\n"
 SECTION_MARK = "<!-- `python -m docs_site.generate` writes the rest of this section. -->\n"
 PAGES = {
-    "commands.md": commands.index,
+    "commands.md": commands.reference,
     "concurrent-operations.md": activities.activities,
     "features/policy.md": compliance_rules.rules,
     "options.md": commands.scheduler_options,

@@ -10,11 +10,10 @@ from mkdocs.structure.files import File, Files
 from mkdocs.structure.pages import Page
 
 from docs_site.api_routes import document, routes
-from docs_site.commands import commands
 
 ROOT = Path(__file__).parent.parent
 
-DETAILS = {"reference/commands.md": commands, "reference/routes.md": routes}
+DETAILS = {"reference/routes.md": routes}
 SERVICE = re.compile(r"\]\(\.\./((?:\.\./)*services/[\w-]+)/README\.md")
 SIBLING = re.compile(r"\]\(\.\./([\w-]+)/README\.md")
 

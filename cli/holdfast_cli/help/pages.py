@@ -17,13 +17,13 @@ ALIASES = {
 
 
 def complete_help(command: click.Command, path: str) -> list[str]:
-    """Complete the help of the command and of all below it, and return a command's own examples.
+    """Complete the help of the command and of all below it, and return its examples.
 
     A group shows the examples of its commands.
     """
     command.short_help = command.get_short_help_str(limit=sys.maxsize)
     if isinstance(command, click.Group):
-        own, shown = [], []
+        shown = []
         for name in ALIASES.get(path.removeprefix("dcos "), ()):
             command.commands[name] = copy(command.commands[name])
             command.commands[name].hidden = True
@@ -31,7 +31,7 @@ def complete_help(command: click.Command, path: str) -> list[str]:
             if not below.hidden:
                 shown += complete_help(below, f"{path} {name}")
     else:
-        own = shown = [line for line in EXAMPLES if f"{line} ".startswith(f"{path} ")]
+        shown = [line for line in EXAMPLES if f"{line} ".startswith(f"{path} ")]
     if shown and not command.epilog:
         command.epilog = "\n  ".join(["\b\nExamples:", *shown])
-    return own
+    return shown

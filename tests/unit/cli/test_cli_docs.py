@@ -7,14 +7,13 @@ from pathlib import Path
 import click
 import pytest
 
-from docs_site.commands import commands
 from holdfast_cli import dcos
 from holdfast_cli.main import PLAYGROUND, main
 from tests import collecting
 from tests.unit.cli.help_texts import GOLDEN, help_texts
 
 REFERENCE = Path(__file__).parents[3] / "docs" / "reference"
-PAGE = (REFERENCE / "commands.md").read_text() + commands() + (REFERENCE / "cli.md").read_text()
+PAGE = (REFERENCE / "commands.md").read_text() + (REFERENCE / "cli.md").read_text()
 OF_ALL = {"--json", "--help", "--timeout"}
 """Told of once: the last goes with `--watch`."""
 
@@ -48,6 +47,30 @@ def test_a_command_has_an_entry_with_its_options(words: str) -> None:
         if isinstance(parameter, click.Option) and not parameter.hidden:
             options = set(parameter.opts) - OF_ALL
             assert not options or any(option in entry for option in options), options
+
+
+def visible(parent: click.Context) -> Iterator[click.Context]:
+    """Yield each command and group that the help shows, also those that are loaded on demand."""
+    if isinstance(parent.command, click.Group):
+        for name in parent.command.commands:
+            command = parent.command.resolve_command(parent, [name])[1]
+            if not command.hidden:
+                yield (context := click.Context(command, parent, name))
+                yield from visible(context)
+
+
+def test_the_reference_has_each_visible_command_with_all_options_and_the_help_has_examples():
+    root = click.Context(main, info_name="holdfast", **main.context_settings)
+    for context in collecting.some(list(visible(root)), "commands"):
+        name = context.command_path.removeprefix("holdfast ")
+        section = SECTIONS[name]
+        if alias := re.search(r"Same as `holdfast (.+)`", section):
+            section = SECTIONS[alias[1]]
+        for option in context.command.params:
+            if isinstance(option, click.Option) and not option.hidden:
+                for spelling in option.opts + option.secondary_opts:
+                    assert re.search(rf"[`/\[]{spelling}[`/\] ]", section), (name, spelling)
+        assert "Examples:" in (context.command.epilog or ""), name
 
 
 def test_no_entry_is_of_a_command_that_is_no_more() -> None:
