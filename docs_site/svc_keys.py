@@ -17,7 +17,7 @@ MAPPINGS: Sequence[tuple[str, str, Keys]] = (
     ("endpoints.*", "svc-yml/pods.md#endpoints", words.ENDPOINT),
     ("endpoints.*.role", "../operate/endpoints.md", words.ROLE),
     ("endpoints.*.only-if", "../operate/endpoints.md#endpoints-for-reading", words.ONLY_IF),
-    ("endpoints.*.switchover", "features/endpoints.md#the-switchover-command", words.SWITCHOVER),
+    ("endpoints.*.switchover", "../operate/switchover.md#the-switchover-command", words.SWITCHOVER),
     ("clients.*", "svc-yml/pods.md#clients", words.CLIENT),
     ("drills", "svc-yml/drills.md", words.DRILLS),
     ("drills.probe", "svc-yml/drills.md#the-probe", words.PROBE),
