@@ -10,6 +10,7 @@ from xml.etree import ElementTree
 import click
 import pytest
 
+from holdfast import __version__
 from holdfast.api.routes.metrics import CONDITION
 from holdfast.api.routes.pod_bodies import PodState
 from holdfast.api.routes.volume_bodies import VolumeState
@@ -123,6 +124,10 @@ def test_shown_output_may_differ_only_in_figures_and_spacing() -> None:
     shown = "db-0  has moved to 10.0.0.9 ... 4.0 GB\n"
     assert not guides.missing(shown, "db-1 has\nmoved to 127.0.0.2 with 12 kB")
     assert guides.missing(shown, "db-0 has not moved to 10.0.0.9 with 4.0 GB")
+
+
+def test_the_readme_names_the_version() -> None:
+    assert f"This is version {__version__}. " in (DOCS.parent / "README.md").read_text()
 
 
 def test_each_code_has_one_section_with_its_severity() -> None:
