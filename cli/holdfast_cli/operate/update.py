@@ -61,7 +61,7 @@ def start_update(api: Connection, /, yes: bool, **update: Any) -> Reply:
     changes nothing. Without SVC_YML, the service keeps the svc.yml that it has.
 
     With -o, the settings that you do not name keep their values, also in later updates. Only
-    --env-file replaces them all.
+    --env-file replaces them all. With SVC_YML, a variable of your shell overrides a stored value.
     """
     found = preview.look_ahead(api, **update)
     lacks_file = not update["svc_yml"] and any(p.path.endswith(".template") for p in found.problems)

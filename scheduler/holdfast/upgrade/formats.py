@@ -33,8 +33,10 @@ def format_of(schema: int, records: Records) -> int:
     if first and second:
         raise CannotUpgrade(
             f"release 0.1.0 wrote the record {first[0]}, and 0.2.0 wrote {second[0]}. So 0.1.0 has"
-            " run on the records of 0.2.0, and may have started instances on empty volumes. See"
-            ' "Records of two releases" in docs/install/upgrading.md'
+            " run on the records of 0.2.0, and may have started instances on empty volumes."
+            " The volumes with the data are kept. Stop all schedulers, save and delete the"
+            " service's node in ZooKeeper, and start with --rebuild. Then find the old volumes with"
+            " `holdfast volumes list`, and return to them with `holdfast volumes restore`"
         )
     return 1 if first else 2
 

@@ -118,7 +118,8 @@ def _read_copy(kept: Mapping[str, bytes], format_: int) -> dict[str, Record]:
     if expected != len(copy):
         raise CannotUpgrade(
             f"the copy from before the upgrade, {prefix}*, is incomplete: it has {len(copy)} of"
-            f" {'its' if expected is None else expected} records. Restore these nodes, or see"
-            ' "Records of two releases" in docs/install/upgrading.md'
+            f" {'its' if expected is None else expected} records. Restore these nodes. Or stop"
+            " all schedulers, save and delete the service's node in ZooKeeper, and start with"
+            " --rebuild"
         )
     return copy
