@@ -202,7 +202,7 @@ def test_what_is_said_of_updates_and_plans(cluster_factory: ClusterFactory, tmp_
         service.start()
         wait_until("the scheduler leads", service.answers)
         wait_until("canaries wait", lambda: CANARIES in operator.types(deploy))
-        force, _whole, restart, again = commands("Controlling a plan")
+        force, restart, again = commands("Controlling a plan")
         operator.types(force)
         done = r"node-1:\[server\] COMPLETE"
         wait_until("the step counts as complete", partial(found_in, operator, deploy, done))

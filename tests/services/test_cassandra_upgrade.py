@@ -45,7 +45,7 @@ def run_plan(service: Service, plan: str) -> None:
     holdfast(service.url, "plan", "start", plan)
     harness.wait_complete(service, plan)
     before = harness.running_tasks(service)
-    holdfast(service.url, "plan", "restart", "deploy")
+    holdfast(service.url, "pod", "restart", "cassandra")
     service.wait_for(
         "all nodes have restarted",
         lambda: service.is_well() and before.isdisjoint(harness.running_tasks(service)),

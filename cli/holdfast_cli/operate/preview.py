@@ -85,7 +85,7 @@ def preview(context: click.Context, /, as_json: bool, **update: Any) -> None:
     """Show what an update to SVC_YML would do to each pod instance. Changes nothing.
 
     The scheduler checks the file as it does for `update start` and `service add`. Exits with 9 if
-    it would refuse the file.
+    it would refuse the file. `holdfast update diff` does the same.
     """
     found = look_ahead(context.obj, **update)
     if as_json:

@@ -60,7 +60,7 @@ from holdfast_executor.contract import mustache
 CONFIG_TEMPLATE_PATH = "CONFIG_TEMPLATE_PATH"
 MOST_OF_TEMPLATES = TEMPLATE.characters
 _HERE = Path()
-_KNOWN = "; `holdfast plan preview` shows it as a running scheduler fills it in"
+_KNOWN = "; `holdfast update diff` shows it as a running scheduler fills it in"
 
 ReadTemplate = Callable[[str], str]
 
