@@ -42,8 +42,8 @@ def validate(
 ) -> None:
     """Check the service definition SVC_YML for errors and for risks to its data.
 
-    Also checks the scheduler's environment variables. Needs no running scheduler; `holdfast plan
-    preview` asks one. Exits with 9 if there are errors, and with 0 if there are only warnings. With
+    Also checks the scheduler's environment variables. Needs no running scheduler; `holdfast update
+    diff` asks one. Exits with 9 if there are errors, and with 0 if there are only warnings. With
     --policy it exits with 9 if a guardrail refuses the definition, and with 12 if another rule
     fails.
     """
