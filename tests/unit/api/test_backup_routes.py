@@ -3,9 +3,11 @@
 from concurrent.futures import Future
 from dataclasses import replace
 
+import pytest
 from fastapi.testclient import TestClient
 
 from holdfast.api.routes import restore
+from holdfast.backup.store import SHOWN_SECONDS
 from holdfast.core import operator_commands as od
 from holdfast.core.shortage import SecretVersion, Shortage
 from holdfast.mesos.inventory import Inventory
@@ -35,6 +37,22 @@ def test_the_command_has_the_listing_the_room_and_a_time_limit():
     (given,) = source.commands
     assert given == od.RestorePod("1a2b3c4d", FOUND, room, False, "db", "noon", given.until)
     assert 0 < given.until - source.view.taken_at < READ_SECONDS - restore.STORE_SECONDS
+
+
+@pytest.mark.parametrize(
+    ("seconds", "path", "listings"),
+    [(1, RESTORE, 1), (SHOWN_SECONDS, RESTORE, 2), (1, "/v1/backups/ffffffff/restore", 2)],
+)
+def test_a_restore_chooses_once_from_a_listing_that_was_just_shown(seconds, path, listings):
+    source, asked = Source(), []
+    app = single_app(source, names=["testserver"], find_backups=lambda *_: asked.append(1) or FOUND)
+    client = TestClient(app)
+    client.get("/v1/backups")
+    source.view = replace(source.view, taken_at=source.view.taken_at + seconds)
+    client.post(path)
+    assert (len(asked), source.commands[0].found) == (listings, FOUND)
+    client.post(path)
+    assert len(asked) == listings + 1
 
 
 def test_without_a_master_the_room_is_not_known():

@@ -204,6 +204,7 @@ async def list_backups(context: Current) -> Response:
     """List the backups in all repositories, newest first, whatever svc.yml has today."""
     view = context.view
     found = await find(context)
+    context.backup_store.note_shown(context.view, found)
     notes = [
         f"repository {place.repository} has no backup {place.section} of {place.instance} any more,"
         " although one was made. Unless you deleted it, check that no rule of the storage deletes"

@@ -12,6 +12,7 @@ from holdfast.api.context import Context, Current, Unanswered, answered
 from holdfast.api.routes.backup_list import BackupId, find
 from holdfast.api.server.parameters import Force
 from holdfast.core import operator_commands as cmd
+from holdfast.core.records.catalog import BackupListing
 from holdfast.mesos.inventory import NoInventory
 from holdfast.mesos.room import Room
 
@@ -71,7 +72,7 @@ async def restore(
     restored until you repeat the request, which continues with the same check.
     """
     began = time.monotonic()
-    found, room = await asyncio.gather(find(context), _room(context, force))
+    found, room = await asyncio.gather(_listing(context, id), _room(context, force))
     if await request.is_disconnected():
         raise Unanswered("Nothing was changed, because the client has stopped waiting.")
     left = max(LEAST_SECONDS, DECIDE_SECONDS - (time.monotonic() - began))
@@ -101,6 +102,11 @@ async def restore_times(context: Current, id: BackupId) -> Response:
     command = cmd.AskRestoreTimes(id, await find(context), context.view.taken_at + LEAST_SECONDS)
     answer = await answered(context.send(command), f"backup times {id}", DECIDE_SECONDS)
     return as_json(answer.body, answer.status)
+
+
+async def _listing(context: Context, id: str) -> BackupListing:
+    shown = context.backup_store.take_shown(context.view, id)
+    return shown if shown is not None else await find(context)
 
 
 async def _room(context: Context, force: bool) -> Room:
