@@ -103,6 +103,16 @@ def _last_has_failed(world: World, machines: Machines, condition: Condition) -> 
     return not jobs or jobs[-1].code != 0
 
 
+def _last_was_not_tested(world: World, machines: Machines, condition: Condition) -> bool:
+    """The last run may also have left out an instance, whose try was cancelled before it began."""
+    if _last_has_failed(world, machines, condition):
+        return True
+    jobs, owner = _jobs(world, condition), condition.subject.owner
+    tested = {job.work.instance for job in jobs if job.work.run == jobs[-1].work.run}
+    of_type = {name for name in world.pod_names() if name.rpartition("-")[0] == owner}
+    return any(f"{name}: it was cancelled" in condition.text for name in of_type - tested)
+
+
 def _is_late(world: World, machines: Machines, condition: Condition) -> bool:
     good = [job.began for job in _jobs(world, condition) if job.code == 0]
     is_old = world.clock.now - max(good, default=0.0) > PERIODS[world.backups.settings.schedule]
@@ -140,7 +150,7 @@ def _last_has_warned(world: World, machines: Machines, condition: Condition) -> 
 OF_RUNS = {
     ConditionCode.BACKUP_DOUBTFUL: _last_has_warned,
     ConditionCode.BACKUP_FAILED: _last_has_failed,
-    ConditionCode.TEST_RESTORE_BLOCKED: _last_has_failed,
+    ConditionCode.TEST_RESTORE_BLOCKED: _last_was_not_tested,
     ConditionCode.TEST_RESTORE_FAILED: _last_has_failed,
     ConditionCode.BACKUP_LATE: _is_late,
     ConditionCode.BACKUP_SUSPENDED: _was_stopped,
