@@ -58,6 +58,8 @@ class Truth:
     schedulers: int = 0
     volumes: dict[str, tuple[str, ...]] = field(default_factory=dict)
     """Those of the targets when the fault was ordered."""
+    definitions: dict = field(default_factory=dict)
+    """Those of the services when its order last left. An update can overtake the order."""
     hit: dict[object, set[str]] = field(default_factory=dict)
     """By service, the instances that its fault has reached."""
     read_at: float | None = None
@@ -172,6 +174,7 @@ class DrillJudge:
         if truth is None or (is_fault and truth.run.ordered_at is None):
             self._world.judge.violate("STORED", f"an order of {id_} is sent before it is stored")
         elif is_fault:  # it may come minutes after the operator's first try
+            truth.definitions = {each: each.target for each in self._site.world.services}
             for part in self._world.parts:
                 part.happens(f"run_{truth.run.name}", 0)
 
@@ -201,7 +204,7 @@ class DrillJudge:
             self._judge_the_loss(truth, service, names)
 
     def _judge_the_loss(self, truth: Truth, service, names: set[str]) -> None:
-        for pod in service.target.pods:
+        for pod in truth.definitions.get(service, service.target).pods:
             hit = sorted(name for name in names if type_of(name) == pod.type)
             if len(hit) > pod.max_unavailable:
                 self._violate("BUDGET", truth, f"takes {hit} down at once")
