@@ -112,7 +112,8 @@ def _of_down_instance(
 
     1. Its agent lacks one of its volumes: INSTANCE_DOWN.
     2. It was stopped as a part of the handover, and not long ago: INSTANCE_RESTARTING.
-    3. It belongs to a suspended Marathon app: no condition.
+    3. It belongs to a suspended Marathon app: no condition, unless it is to be adopted and its
+       agent is unreachable.
     4. Otherwise: INSTANCE_DOWN.
     """
     handover = pod.adoption
@@ -135,12 +136,20 @@ def _of_down_instance(
             view, ConditionCode.INSTANCE_RESTARTING, subject, since, text, ""
         )
         return
-    if pod.is_run_by_old_scheduler and not adoption.was_running:
+    cannot_be_adopted = handover.wanted and _is_unreachable(view, pod)
+    if pod.is_run_by_old_scheduler and not adoption.was_running and not cannot_be_adopted:
         return  # The instance belongs to a suspended app, so it is not expected to run.
     text = f"{pod.name} {state_text}, and {_describe_outage(view, pod, adoption.scheduler)}"
     yield make_instance_condition(
         view, ConditionCode.INSTANCE_DOWN, subject, since, text, STATUS_COMMAND
     )
+
+
+def _is_unreachable(view: View, pod: Pod) -> bool:
+    """Return whether Mesos has lost the instance's agent, or the agent does not answer."""
+    if pod.reservation is not None and pod.reservation.agent_id in view.unreachable_agents:
+        return True
+    return any(task.uncertain for task in pod.old_tasks)
 
 
 def _describe_outage(view: View, pod: Pod, old_scheduler: OldScheduler) -> str:
@@ -152,8 +161,7 @@ def _describe_outage(view: View, pod: Pod, old_scheduler: OldScheduler) -> str:
     is_being_handed_over = not pod.is_run_by_old_scheduler
     if is_being_handed_over:
         return f"is not ready. {view.adoption_wait_reason}. {if_lost}"
-    # An `uncertain` task may still run on an agent that the master cannot reach.
-    if pod.reservation and any(task.uncertain for task in pod.old_tasks):
+    if pod.reservation and _is_unreachable(view, pod):
         return f"its agent {pod.reservation.hostname} cannot be reached. Bring it back. {if_lost}"
     if old_scheduler is OldScheduler.DCOS_COMMONS:
         return "is not ready. Only its old scheduler restarts it, or Holdfast once it is adopted"
