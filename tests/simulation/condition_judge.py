@@ -15,6 +15,7 @@ from holdfast.core.conditions.availability import AvailabilityState, service_ava
 from holdfast.core.conditions.checks import of_checks
 from holdfast.core.conditions.codes import INFO, WARNING, ConditionCode
 from holdfast.core.conditions.condition import Condition, SubjectType
+from holdfast.core.events import Disconnected
 from holdfast.core.launch.executor_release import release_of
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of
@@ -100,6 +101,8 @@ class ConditionJudge:
             return [Broken("the scheduler is not subscribed", WARNING)]
         if not scheduler.listens or service is None:  # as on a stream that has fallen silent
             return []
+        if any(isinstance(event, Disconnected) for event in scheduler._inbox):
+            return []  # It has waited for ZooKeeper, and its next step learns of the new master.
         found = list(self._broken(service))
         self._since = {each.text: self._since.get(each.text, now) for each in found}
         heard = now - max(self._deaf, scheduler.subscribed_at)

@@ -137,6 +137,14 @@ class Judge:
             self.violate("TWICE", f"the service is begun anew beside {task}, which runs")
         self.look()
 
+    def subscribes_anew(self, known_agent_ids: set[str]) -> None:
+        """A scheduler without records gets a new framework. After a failover, the master has no
+        trace of the data on an agent that has not registered again, so nothing can refuse that."""
+        unknown = {id_ for a in self.agents if a.id not in known_agent_ids for id_ in a.volumes}
+        for pod, (volumes, _) in self._owned.items():
+            if volumes and volumes <= unknown:
+                self.replaced[pod] = self._clock.now
+
     def look(self) -> None:
         """At what is to be so at any time."""
         if self.schedulers:

@@ -632,6 +632,7 @@ class Scheduler(MadeUpMaster):
         framework = self.framework
         if framework.framework_id is None:
             self.store.subscribes_anew(t.id for t in self._master.tasks.values() if t.used)
+            self.world.judge.subscribes_anew(self._master.agents.keys() | self._master.had_tasks)
         self._roles = framework.roles
         self._master.subscribe(
             stream, framework.framework_id, self._info(), framework.suppressed_roles

@@ -59,7 +59,7 @@ class Truth:
     volumes: dict[str, tuple[str, ...]] = field(default_factory=dict)
     """Those of the targets when the fault was ordered."""
     definitions: dict = field(default_factory=dict)
-    """Those of the services when its order last left. An update can overtake the order."""
+    """Those of the services when the fault was ordered. An update can overtake the order."""
     hit: dict[object, set[str]] = field(default_factory=dict)
     """By service, the instances that its fault has reached."""
     read_at: float | None = None
@@ -174,7 +174,6 @@ class DrillJudge:
         if truth is None or (is_fault and truth.run.ordered_at is None):
             self._world.judge.violate("STORED", f"an order of {id_} is sent before it is stored")
         elif is_fault:  # it may come minutes after the operator's first try
-            truth.definitions = {each: each.target for each in self._site.world.services}
             for part in self._world.parts:
                 part.happens(f"run_{truth.run.name}", 0)
 
@@ -297,6 +296,7 @@ class DrillJudge:
     def _orders_its_fault(self, truth: Truth) -> None:
         service, run = truth.service, truth.run
         truth.ordered, wrong = self._decided[run.id]
+        truth.definitions = {each: each.target for each in self._site.world.services}
         truth.schedulers = len(self._world.schedulers)
         truth.volumes = {name: _volumes(service, name) for name in run.instances}
         if wrong:
