@@ -54,6 +54,14 @@ def played(service, faults, seed=1):
             marks=pytest.mark.slow,
         ),
         pytest.param(
+            *("adoption", 42475),
+            "10:given_back/old_away:4318,29.35:adopt:9143,60.98:relabelling/undo:6070,"
+            "63.32:given_back/removed:2519,70.11:adopt:5662,96.36:undo:8268,"
+            "97.59:given_back/undo_one:5991",
+            "pod replace db-0 --force --confirm db-0:empty",
+            id="the agent of a suspended app is lost before its instance is adopted",
+        ),
+        pytest.param(
             *("mixed", 4820),
             "70:reserved/kill:1925,70:reserved/kill:9235,70:reserved/pod_replace:4125,"
             "70:reserved/power_loss_new_id:5734,70:switched/set_back:3991,"

@@ -341,9 +341,11 @@ class World:
             if self._is_ours(task.id)
         ]
         if running:
-            agent, task = running[pick % len(running)]
-            self.worn[task.pod, task.info["name"]] = task.environment.get(VERSION, "")
-            agent.end_task(task, "TASK_FAILED")
+            _, worn = running[pick % len(running)]
+            self.worn[worn.pod, worn.info["name"]] = worn.environment.get(VERSION, "")
+            for agent, task in running:  # a replaced instance may run on a lost machine, too
+                if task.info["name"] == worn.info["name"]:
+                    agent.end_task(task, "TASK_FAILED")
 
     def fail_over(self, seconds: float) -> None:
         if not self.master.up:
