@@ -29,8 +29,12 @@ def run_drill(name, service, pick, deadline=None):
     def again(told=None):
         body = told.result().body if told else {"obstacle": "not-now"}
         waits = body.get("obstacle") == "not-now" or "no backup was made yet" in body["message"]
-        if waits and service.clock.now < deadline and not service.is_healed:
-            service.clock.after(5.0, partial(run_drill, name, service, pick, deadline))
+        if waits and service.clock.now < deadline:
+            service.clock.after(5.0, repeat)
+
+    def repeat():
+        if not service.is_healed:
+            run_drill(name, service, pick, deadline)
 
     answer.add_done_callback(again) if answer else again()
 
