@@ -98,6 +98,10 @@ class OutsideSteps:
         pod = world.newest.view.pods[found["pod"]]
         if world.has_damaged_data(pod):
             return False
+        if pod.wrong_volumes:  # The log names a wrong directory, and the right one may be lost.
+            if self._cluster.stamps is not None:
+                self._cluster.stamps.fix_by_hand()
+            return self._is_patient(found[0])
         revision = world.newest.view.revisions[-1]
         has_just_rolled_back = revision.cause.startswith("rollback") and self._is_patient(
             f"revision {revision.number}"
