@@ -58,6 +58,8 @@ class Truth:
     schedulers: int = 0
     volumes: dict[str, tuple[str, ...]] = field(default_factory=dict)
     """Those of the targets when the fault was ordered."""
+    definitions: dict = field(default_factory=dict)
+    """Those of the services when the fault was ordered. An update can overtake the order."""
     hit: dict[object, set[str]] = field(default_factory=dict)
     """By service, the instances that its fault has reached."""
     read_at: float | None = None
@@ -201,7 +203,7 @@ class DrillJudge:
             self._judge_the_loss(truth, service, names)
 
     def _judge_the_loss(self, truth: Truth, service, names: set[str]) -> None:
-        for pod in service.target.pods:
+        for pod in truth.definitions.get(service, service.target).pods:
             hit = sorted(name for name in names if type_of(name) == pod.type)
             if len(hit) > pod.max_unavailable:
                 self._violate("BUDGET", truth, f"takes {hit} down at once")
@@ -294,6 +296,7 @@ class DrillJudge:
     def _orders_its_fault(self, truth: Truth) -> None:
         service, run = truth.service, truth.run
         truth.ordered, wrong = self._decided[run.id]
+        truth.definitions = {each: each.target for each in self._site.world.services}
         truth.schedulers = len(self._world.schedulers)
         truth.volumes = {name: _volumes(service, name) for name in run.instances}
         if wrong:
