@@ -310,19 +310,24 @@ def check(until: str) -> None:
     libraries.require(settings_in_force(), DATABASE)
     if repository := archives.of_backup():
         require_stanza(repository, notes.get("SYSTEM_ID") or wal.system_of(DATABASE))
-    if LABEL in notes:
-        sets.require(notes, major_in(notes))
+    with ThreadPoolExecutor(1) as thread:
+        of_archive = thread.submit(check_archive, until, notes)
+        if LABEL in notes:
+            sets.require(notes, major_in(notes))
+    if times := of_archive.result():
+        print(f"RESTORABLE: {times}")
+
+
+def check_archive(until: str, notes: Mapping[str, str]) -> str:
+    """Raise like `check`. Return which times the archive leads to, if the notes tell enough."""
     if not has_source_archive():
-        print("RESTORABLE: only the backup itself, because there is no WAL archive")
-        return
-    system = notes.get("SYSTEM_ID") or wal.system_of(DATABASE)
-    with source_archive(system) as archive:
+        return "only the backup itself, because there is no WAL archive"
+    with source_archive(notes.get("SYSTEM_ID") or wal.system_of(DATABASE)) as archive:
         if until:
             await_reached(archive, notes, time_of(until))
         else:
             archive.history(2)  # each restore asks it for a timeline that is not used yet
-        if "FIRST_POSITION" in notes:
-            print(f"RESTORABLE: {restorable(archive, notes)}")
+        return restorable(archive, notes) if "FIRST_POSITION" in notes else ""
 
 
 def require_stanza(repository: Repository, system: str) -> None:
