@@ -29,7 +29,7 @@ def _arguments(_: click.Context, __: click.Parameter, given: Sequence[str]) -> d
 @click.argument("names", nargs=-1, type=click.Choice(list(BENCHMARKS)), metavar="[NAME]...")
 @click.option("--against", "commit", metavar="COMMIT", help="Print ratios to a commit or release.")
 @click.option("--turns", type=click.IntRange(1), default=2, help="Runs of each, with --against.")
-@click.option("--record", "records", is_flag=True, help="Write into docs/benchmarks.md.")
+@click.option("--record", "records", is_flag=True, help="Write the results into the docs.")
 @click.option("--tiny", is_flag=True, help="Only see that they work. No limit is judged.")
 @click.option(
     "--set",
@@ -40,7 +40,6 @@ def _arguments(_: click.Context, __: click.Parameter, given: Sequence[str]) -> d
     help="Give the benchmark's `report` an argument, such as rounds=1 or sizes=[10,100].",
 )
 @click.option("--no-wait", is_flag=True, help="Do not wait for an idle machine.")
-@click.option("--no-baseline", is_flag=True, help="Leave out the ratios to the earlier release.")
 def main(
     *,
     names: Sequence[str],
@@ -50,15 +49,12 @@ def main(
     tiny: bool,
     arguments: Mapping[str, object],
     no_wait: bool,
-    no_baseline: bool,
 ) -> None:
     """Run these benchmarks, or all. Exits with 1 if one fails or misses a limit."""
-    if records and (tiny or commit or no_baseline):
-        raise click.UsageError("--record does not go with --tiny, --against or --no-baseline")
+    if records and (tiny or commit):
+        raise click.UsageError("--record does not go with --tiny or --against")
     end_with_signals()
-    options = Options(
-        tiny, arguments, waits=not (tiny or no_wait), with_baseline=not (commit or no_baseline)
-    )
+    options = Options(tiny, arguments, waits=not (tiny or no_wait))
     click.echo(f"Holdfast {__version__}, {machine()}, load {os.getloadavg()[0]:.1f}\n")
 
     def alone(name: str) -> Outcome:

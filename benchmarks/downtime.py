@@ -23,7 +23,7 @@ from holdfast_playground.mesos_command import cluster_cgroup
 from tests import runtimes
 
 TINY = {"megabytes": 1, "restores": 1, "restarts": 1}
-RESTORE_LIMIT, RESTART_LIMIT = 1.3, 1.2
+RESTORE_LIMIT, RESTART_LIMIT = 1.2, 1.2
 PODS = ("own", "shipped")
 """Each has an agent. That of `shipped` has no Python."""
 QUOTA = 100_000

@@ -1,24 +1,18 @@
 """Places the instances of large services on the offers of many agents, in memory."""
 
+import multiprocessing
 import time
 from collections.abc import Sequence
-from functools import partial
 
-from benchmarks import baseline, workload
+from benchmarks import workload
 from benchmarks.ending import Failed
 from benchmarks.in_memory import NOW, connected, empty, offers
 from benchmarks.report import Report, Row
-from benchmarks.runner import PRESENT, Checkout
-from benchmarks.turns import in_turns
 from holdfast import collector
 from holdfast.core import events as ev
 from holdfast.core.effects import Accept, launched_task_ids
 
 TINY = {"sizes": (10,), "tries": 1}
-LIMIT = 0.5
-_OURS = "print(m.seconds_each({0}))"
-_OF_BASELINE = "m.gc_pauses.keep_pauses_short(); print(m.run({0}, {0}).each)"
-"""The same measurement, with the names that this module had in the baseline."""
 
 
 def seconds_each(agents: int) -> float:
@@ -42,15 +36,9 @@ def seconds_each(agents: int) -> float:
 
 def report(sizes: Sequence[int] = (3_000,), tries: int = 3) -> Report:
     """Measure with so many agents. Each try has a new process, and the best one counts."""
-    products, rows = ((PRESENT, _OURS), (baseline.checkout(), _OF_BASELINE)), []
-    for agents in sizes:
-        sides = [partial(_ms, each, code.format(agents)) for each, code in products if each]
-        ours, *earlier = map(min, in_turns(sides, tries))
-        rows.append(Row("CPU of an instance", ours, "ms", size=agents))
-        name = f"CPU for placing one of {agents:,} instances"
-        rows += [baseline.row(name, ours, theirs, "ms", LIMIT) for theirs in earlier]
+    rows = []
+    with multiprocessing.get_context("spawn").Pool(1, maxtasksperchild=1) as processes:
+        for agents in sizes:
+            best = min(processes.apply(seconds_each, (agents,)) for _ in range(tries))
+            rows.append(Row("CPU of an instance", 1000 * best, "ms", size=agents))
     return Report(f"One instance on each agent, best of {tries}", rows)
-
-
-def _ms(product: Checkout, code: str) -> float:
-    return 1000 * float(baseline.output_of(product, f"import benchmarks.matching as m; {code}"))

@@ -35,8 +35,9 @@ LONGER, STORED = 1.2, 0.1
 SECONDS = 1800.0
 """The longest wait for one step."""
 MB_OF_SCALE, ROWS_OF_SCALE, ROWS_OF_PAGE = 15, 100_000, 61
+ADJACENT = "the newest 1 % of the rows"
 CHANGES = {
-    "the newest 1 % of the rows": "aid > {rows} / 100 * 99",
+    ADJACENT: "aid > {rows} / 100 * 99",
     "the rows of every 100th page": f"(aid - 1) / {ROWS_OF_PAGE} % 100 = 0",
     "every 100th row": "aid % 100 = 0",
 }
@@ -225,6 +226,7 @@ def report(megabytes: int = 5120, rounds: int = 4, commits: int = 2000) -> Repor
             by_hand = site.restore_by_hand()
             answers, writes = site.restore(backup)
             rows.append(time_ratio(f"A restore of {what}", [answers], [by_hand], BY_HAND, LONGER))
+            rows.append(Row("That restore, beyond the time by hand", answers - by_hand, "s"))
             rows.append(Row("That restore, until a standby confirms a commit", writes, "s"))
             site.service.wait_well(SECONDS)
             _run(f"{DEBIAN}/pgbench", "--no-vacuum", f"--transactions={commits}", site.leader)
@@ -261,7 +263,8 @@ def _backups(site: Site, what: str, rounds: int, scale: int) -> list[Row]:
         name = f"A backup of {what}, after an update of {change}"
         note = f"{shown(size / 2**20)} MB against {shown(sizes[-1] / 2**20)} MB"
         unit = "times the bytes of a full one"
-        rows.append(Row(name, size / sizes[-1], unit, STORED, headline=True, note=note))
+        limit = STORED if change == ADJACENT else None  # pgBackRest's blocks decide the others
+        rows.append(Row(name, size / sizes[-1], unit, limit, headline=True, note=note))
     return rows
 
 

@@ -37,6 +37,10 @@ class Row:
         return f"{shown(self.value)} {self.unit}".strip()
 
     @property
+    def measured_with_note(self) -> str:
+        return f"{self.measured} ({self.note})" if self.note else self.measured
+
+    @property
     def missed(self) -> bool:
         if self.limit is None:
             return False
@@ -49,8 +53,8 @@ class Row:
         return f"at {'least' if self.at_least else 'most'} {self.limit:.3g}"
 
     def cells(self) -> tuple[str, ...]:
-        measured = f"{self.measured} ({self.note})" if self.note else self.measured
-        return self.label, measured, self.bound + (": **missed**" if self.missed else "")
+        bound = self.bound + (": **missed**" if self.missed else "")
+        return self.label, self.measured_with_note, bound
 
 
 HEADINGS = ("what", "measured", "target")

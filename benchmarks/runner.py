@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from benchmarks import deadline
-from benchmarks.catalog import BENCHMARKS, NO_BASELINE, OTHER_PYTHON
+from benchmarks.catalog import BENCHMARKS, OTHER_PYTHON
 from benchmarks.cpu import NO_WAIT
 from benchmarks.ending import Failed
 from benchmarks.report import Report
@@ -35,7 +35,6 @@ class Options:
     tiny: bool
     arguments: Mapping[str, object]
     waits: bool
-    with_baseline: bool
 
 
 def measure(name: str, options: Options, product: Checkout = PRESENT) -> Report:
@@ -51,8 +50,6 @@ def measure(name: str, options: Options, product: Checkout = PRESENT) -> Report:
     environment.pop("PYTHONDONTWRITEBYTECODE", None)  # or every start would compile
     if not options.waits:
         environment[NO_WAIT] = "1"
-    if not options.with_baseline:
-        environment[NO_BASELINE] = "1"
     with tempfile.NamedTemporaryFile(prefix="holdfast-bench-") as result:
         words = [name, "tiny" if options.tiny else "full", json.dumps(options.arguments)]
         command = [str(owner.python), "-m", "benchmarks.child", *words, result.name]

@@ -12,7 +12,7 @@ AT_ONCE = 500
 """Records in one commit."""
 
 
-def store_running(zookeeper: str, pods: int, framework_id: str) -> Mapping[str, str]:
+def store_running(zookeeper: str, pods: int, framework_id: str) -> dict[str, str]:
     """Write what a scheduler had written once so many pods run: agent ids by the ids of tasks."""
     ledger = running(workload.service(pods))
     records = stored(ledger, framework_id)

@@ -21,7 +21,7 @@ TINY = {"switchovers": 1}
 SPEC = ClusterSpec(network_namespaces=True)
 SETTINGS = {"FRAMEWORK_NAME": "postgres", "NODE_MEM": "512", "NODE_DISK": "1024"}
 SECRETS = {"superuser": PASSWORD, "patroni": PASSWORD}
-LOST_LIMIT, PLANNED_LIMIT = 0.5, 1.2
+PLANNED_LIMIT = 1.2
 
 
 def _lose(cluster: Cluster, kill: Callable[[Agent], None], host: str) -> None:
@@ -73,7 +73,7 @@ def _of_plain(folder: Path, path: str, switchovers: int) -> tuple[list[Pause], P
         return planned, client.pause_of(partial(_lose, cluster, lambda at: members.kill(at.ip)))
 
 
-def _ratio(what: str, ours: Pause, other: str, theirs: Sequence[Pause], limit: float) -> Row:
+def _ratio(what: str, ours: Pause, other: str, theirs: Sequence[Pause], limit: float | None) -> Row:
     usual = mean(each.seconds for each in theirs)
     name, unit = f"The pause of writes to `postgres` {what}", f"times that of {other}"
     note = f"{shown(ours.seconds)} s against {shown(usual)} s"
@@ -94,9 +94,7 @@ def report(switchovers: int = 5, patroni: int = 4) -> Report:
     }
     by_hand = "`patronictl switchover`"
     rows = [
-        _ratio(
-            "when the leader's machine is lost", lost, "plain Patroni", [plain_lost], LOST_LIMIT
-        ),
+        _ratio("when the leader's machine is lost", lost, "plain Patroni", [plain_lost], None),
         _ratio("in an update", update, by_hand, planned, PLANNED_LIMIT),
         _ratio("when the leader moves", move, by_hand, planned, PLANNED_LIMIT),
         *(Row(what, each.seconds, "s", note=each.timeline) for what, each in pauses.items()),

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from benchmarks import baseline
 from benchmarks.report import Report, Row, shown
 from benchmarks.scale import life
 from benchmarks.scale.life import TASKS, Phase
@@ -11,7 +10,7 @@ TINY = {"sizes": (6,)}
 
 LEAST_RATIO = 0.7
 MOST_MB = 500.0
-COMMAND_LIMIT = 1 / 3
+COMMAND_SECONDS = 1.0
 _BY_RATE = {
     "deploy": "Deploying",
     "start the zone again": "Restarting a lost zone",
@@ -20,23 +19,20 @@ _BY_RATE = {
 
 
 def report(sizes: Sequence[int] = (300, 10_000), only_takeover: bool = False) -> Report:
-    """Run one service on so many agents. The baseline only deploys and takes over, on the most."""
-    earlier, most = baseline.checkout(), sizes[-1]
+    """Run one service on so many agents."""
+    most = sizes[-1]
     lives = {size: life.live(size, only_takeover) for size in sizes}
     takeover, memory = lives[most][-1], max(phase.megabytes for phase in lives[most])
     agents = f"{most:,} agents"
     known = f"A takeover with {agents}, until the new scheduler knows all tasks"
+    slowest = f"The slowest answer to a command after a takeover with {agents}"
     rows = [
         *_rates(lives, sizes[0], most),
         Row(f"The scheduler's memory with {agents}", memory, "MB", MOST_MB, headline=True),
         Row(known, takeover.seconds, "s", headline=True),
+        Row(slowest, max(takeover.commands), "s", COMMAND_SECONDS, headline=True),
         *(Row(f"{each.name}: slowest command", max(each.commands), "s") for each in lives[most]),
     ]
-    if earlier:
-        theirs = life.live(most, only_takeover=True, python=str(earlier.python))[-1]
-        name = f"The slowest answer to a command after a takeover with {agents}"
-        slowest = max(takeover.commands), max(theirs.commands)
-        rows.append(baseline.row(name, *slowest, "s", COMMAND_LIMIT))
     return Report(f"As many instances as agents, {TASKS} tasks each", rows)
 
 

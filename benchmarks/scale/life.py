@@ -111,9 +111,9 @@ def _operate(api: str, took: list[float], stop: threading.Event) -> None:
             stop.wait(PROBE_SECONDS)
 
 
-def live(agents: int, only_takeover: bool = False, python: str = rig.PRODUCT_PYTHON) -> list[Phase]:
+def live(agents: int, only_takeover: bool = False) -> list[Phase]:
     """Deploy one instance on each agent, and play the phases. The takeover is the last one."""
-    with stage(agents, python=python) as here, ExitStack() as stack:
+    with stage(agents) as here, ExitStack() as stack:
         file = here.folder / "svc.yml"
         file.write_text(svc_yml("bench", agents))
         first = stack.enter_context(here.scheduler(file))

@@ -45,11 +45,10 @@ class Scheduler:
 
 
 class Stage:
-    """ZooKeeper and the played master, on a loopback address of their own. `python` runs the
-    schedulers."""
+    """ZooKeeper and the played master, on a loopback address of their own."""
 
-    def __init__(self, folder: Path, zookeeper: str, python: str) -> None:
-        self.folder, self.zookeeper, self.python = folder, zookeeper, python
+    def __init__(self, folder: Path, zookeeper: str) -> None:
+        self.folder, self.zookeeper = folder, zookeeper
         self.host = zookeeper.partition(":")[0]
         self.master = f"{self.host}:{MASTER_PORT}"
         self.session = open_session()
@@ -60,7 +59,7 @@ class Stage:
         """Start a scheduler, with its svc.yml or `--multi NAME` as arguments."""
         self._schedulers += 1
         log = self.folder / f"scheduler-{self._schedulers}.log"
-        command = [self.python, *rig.SCHEDULER_COMMAND[1:], *map(str, arguments)]
+        command = [*rig.SCHEDULER_COMMAND, *map(str, arguments)]
         command += ["--master", self.master]
         command += ["--zookeeper", self.zookeeper, "--host", self.host, "--port", str(port)]
         with process_of(command, log) as process:
@@ -97,10 +96,10 @@ class Stage:
 
 
 @contextmanager
-def stage(agents: int, zones: int = 3, python: str = rig.PRODUCT_PYTHON) -> Iterator[Stage]:
+def stage(agents: int, zones: int = 3) -> Iterator[Stage]:
     """Agent N has the hostname `host-N`, and is in `zone-` N modulo `zones`. Raises Failed."""
     with tempfile.TemporaryDirectory(prefix="holdfast-bench-") as name, ExitStack() as stack:
-        here = Stage(Path(name), stack.enter_context(zookeeper_alone(Path(name))), python)
+        here = Stage(Path(name), stack.enter_context(zookeeper_alone(Path(name))))
         stack.enter_context(here.session)
         command = [sys.executable, "-m", "benchmarks.scale.server", here.host]
         command += [str(MASTER_PORT), str(agents), str(zones)]

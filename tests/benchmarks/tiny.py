@@ -5,10 +5,7 @@ import sys
 
 import pytest
 
-from benchmarks import baseline
 from benchmarks.runner import PRESENT, TINY_MINUTES
-from tests.releases.install import installed
-from tests.releases.table import BY_VERSION
 
 TIMEOUT = pytest.mark.timeout(60 * (TINY_MINUTES + 3))
 """The deadline of the benchmark must come first, because only that ends its processes."""
@@ -19,8 +16,6 @@ HEAVY = ("adoption", "downtime", "kubernetes", "pauses", "postgres_backups", "re
 
 def check(name):
     """A benchmark fails by itself if its work was not done. No limit is judged."""
-    if name in ("matching", "restart", "scale"):
-        installed(BY_VERSION[baseline.RELEASE])  # skips the test in a copy without the history
     command = [sys.executable, "-m", "benchmarks", "--tiny", name]
     done = subprocess.run(command, cwd=PRESENT.source, stdout=subprocess.PIPE, text=True)
     assert done.returncode == 0, done.stdout

@@ -12,7 +12,7 @@ from benchmarks.report import Report, Row
 from benchmarks.runner import PRESENT, Checkout, Options, measure
 from benchmarks.turns import in_turns
 
-FULL = Options(tiny=False, arguments={}, waits=False, with_baseline=False)
+FULL = Options(tiny=False, arguments={}, waits=False)
 
 
 def test_both_go_first_in_turn():

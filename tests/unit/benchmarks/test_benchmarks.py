@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from benchmarks import baseline, kubernetes, workload
+from benchmarks import kubernetes, workload
 from benchmarks.backups import Bench, Failed
 from benchmarks.contestants import operations_of_one
 from benchmarks.report import Report, Row, shown, table
@@ -68,10 +68,6 @@ def test_the_blind_launcher_sends_what_holdfast_sends() -> None:
 def test_the_median_of_the_ratios_counts() -> None:
     row = time_ratio("job", [5, 12, 30], [20, 10, 15], "by hand", 1.1)
     assert row.cells()[1:] == ("1.20 times as long as by hand (12.0 s)", "at most 1.1: **missed**")
-
-
-def test_the_ratio_to_the_baseline_is_judged() -> None:
-    assert [baseline.row("CPU", ours, 10, "s", 0.5).missed for ours in (5, 6)] == [False, True]
 
 
 @pytest.mark.parametrize("counts", [[1, 1], [1, 2], [1, 2, 0], [1, 1, 1, 1]])
