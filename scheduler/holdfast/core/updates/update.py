@@ -172,7 +172,7 @@ def update_by_command(
         text = f"the definition of {name} has changed since you looked; nothing was changed"
         return UpdateReply(
             CommandOutcome.CONFLICT,
-            f"{text}. Check with `holdfast plan preview`, then repeat the command",
+            f"{text}. Check with `holdfast update diff`, then repeat the command",
         )
     refusals = try_update(ledger, definition_for_command(ledger, definition), Source.UPDATE, policy)
     if refusals:
