@@ -38,9 +38,6 @@ def options(changed: Mapping[str, str]) -> List[str]:
         # Notes what is to be archived later. `always` would keep all replayed WAL until then.
         **{"archive_mode": "on" if archives.ENABLED else "off", "archive_command": ""},
         **{"archive_cleanup_command": "", "recovery_end_command": ""},
-        # Each start would first sync all files one by one. Holdfast syncs the volumes at the end of
-        # a restore, and lets no server start on them before that.
-        "fsync": "off",
         "shared_buffers": "64MB",  # it shares the backup's `memory` with barman-cloud
         # Replayed WAL is removed after each restartpoint, so make those early and quickly.
         **{"max_wal_size": "64MB", "min_wal_size": "32MB", "checkpoint_completion_target": "0"},

@@ -23,7 +23,7 @@ import sys
 import tempfile
 import threading
 import time
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from datetime import datetime, timezone
 from functools import lru_cache
@@ -38,7 +38,6 @@ from typing import (
     Iterator,
     List,
     Mapping,
-    NamedTuple,
     Optional,
     Sequence,
     Tuple,
@@ -90,14 +89,6 @@ LOCALES = (
     "SELECT string_agg(DISTINCT name, ' ') FROM pg_database,"
     " unnest(ARRAY[datcollate::text, datctype::text]) AS name"
 )
-
-
-class Target(NamedTuple):
-    """Where recovery stops, and the result for the operator once it has got there."""
-
-    stop: wal_rules.Stop
-    timeline: int
-    result: str
 
 
 def backup() -> None:
@@ -413,27 +404,14 @@ def restore(until: str) -> None:
     until = reachable_time(until)
     as_owner()
     settings = {} if ON_TRIAL else settings_in_force()
-    with ThreadPoolExecutor(1) as thread:
-        search = begin_search(thread, until)
-        fetch_files()
+    fetch_files()
     if ON_TRIAL and LABEL in archives.notes():
         return  # this command has a network, so trial.py starts the server
-    finish_restore(until, settings, search.result() if search else None)
+    finish_restore(until, settings)
 
 
-def begin_search(thread: ThreadPoolExecutor, until: str) -> "Optional[Future[Target]]":
-    """Search the archive while the files are fetched. The notes of old backups tell too little."""
-    notes = archives.notes()
-    if not until or not {"VERSION", "SYSTEM_ID", "FIRST_POSITION"} <= notes.keys():
-        return None
-    programs.use_for_backup(major_in(notes))
-    return thread.submit(find_target, until, notes, notes["SYSTEM_ID"])
-
-
-def finish_restore(
-    until: str, settings: Mapping[str, Any], target: Optional[Target] = None
-) -> None:
-    replay(until, settings, target)
+def finish_restore(until: str, settings: Mapping[str, Any]) -> None:
+    replay(until, settings)
     # A real restore goes on: damaged data may be all that is left.
     if ON_TRIAL and (found := damage.in_copy(program("pg_checksums"), DATABASE)):
         sys.exit(f"the backup has DAMAGED data: {found}")
@@ -476,9 +454,8 @@ def fetch_files() -> None:
         subprocess.run(("tar", "--extract", "--directory", str(DATABASE)), check=True)
 
 
-def replay(until: str, settings: Mapping[str, Any], target: Optional[Target]) -> None:
-    """Repeat what was written during and after the backup. `settings` are Patroni's. `target` is
-    the one for that time, if it is known already."""
+def replay(until: str, settings: Mapping[str, Any]) -> None:
+    """Repeat what was written during and after the backup. `settings` are Patroni's."""
     programs.use_for_backup(programs.of_data(DATABASE))
     (DATABASE / "standby.signal").unlink(missing_ok=True)
     (DATABASE / "recovery.signal").touch()
@@ -490,12 +467,7 @@ def replay(until: str, settings: Mapping[str, Any], target: Optional[Target]) ->
     if not ON_TRIAL:
         archives.reserve_timelines(DATABASE)
     notes = wal_rules.notes_of((DATABASE / "backup_label").read_bytes())
-    if until:
-        target = target or find_target(until, notes, wal.system_of(DATABASE))
-        recover_to(target.stop, target.timeline, time_of(until))
-        result = target.result
-    else:
-        result = only_backup(notes)
+    result = repeat_log(until, notes) if until else only_backup(notes)
     alone.finish(os.environ["SUPERUSER_PASSWORD"])
     outside.disable_subscriptions(is_copy)
     patroni_settings.make_room_for_origins(DATABASE)
@@ -533,11 +505,11 @@ def finish_backup(timeline: str) -> Tuple[Optional[datetime], str]:
         return recover(recovery_target_lsn=error.position, recovery_target_timeline=timeline)
 
 
-def find_target(until: str, notes: Mapping[str, str], system: str) -> Target:
-    """Return where recovery must stop for that time. End the program if it cannot be reached."""
+def repeat_log(until: str, notes: Mapping[str, str]) -> str:
+    """Repeat what the archive has up to that time. Return the result for the operator."""
     wanted = time_of(until)
     start = wal_rules.offset(notes["FIRST_POSITION"])
-    with source_archive(system) as archive:
+    with source_archive(wal.system_of(DATABASE)) as archive:
         timeline = archive.timeline_at(int(notes["TIMELINE"]), wanted)
         say(f"the database was on timeline {timeline} at {until}")
         begins = wal_rules.beginnings(timeline, archive.history(timeline))
@@ -551,17 +523,15 @@ def find_target(until: str, notes: Mapping[str, str], system: str) -> Target:
         if stop.reached < wanted:
             require_reached(archive, notes, wanted)  # a gap is not the end
         other = ends(archive, notes)[1:] if wanted == LATEST else []
-    end = f"Its last commit is of {stop.reached:%FT%TZ}"
+    recover_to(stop, timeline, wanted)
     if stop.reached >= wanted:
-        result = f"RESTORED: It has all commits up to {until}, and no later ones"
-    elif wal_rules.has_rest(files, segments[-1]):
-        result = f"RESTORED PARTLY: {end}. The next WAL segment is incomplete, and was not replayed"
-    elif other:
-        result = f"RESTORED PARTLY: {end}. For what an earlier restore left out: --time {other[0]}"
-    else:
-        kind = "RESTORED" if wanted == LATEST else "RESTORED PARTLY"
-        result = f"{kind}: {end}, where the archived WAL ends"
-    return Target(stop, timeline, result)
+        return f"RESTORED: It has all commits up to {until}, and no later ones"
+    end = f"Its last commit is of {stop.reached:%FT%TZ}"
+    if wal_rules.has_rest(files, segments[-1]):
+        return f"RESTORED PARTLY: {end}. The next WAL segment is incomplete, and was not replayed"
+    if other:
+        return f"RESTORED PARTLY: {end}. For what an earlier restore left out: --time {other[0]}"
+    return f"RESTORED{'' if wanted == LATEST else ' PARTLY'}: {end}, where the archived WAL ends"
 
 
 def recover_to(stop: wal_rules.Stop, timeline: int, wanted: datetime) -> None:
