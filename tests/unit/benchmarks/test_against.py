@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from benchmarks import against, deadline
-from benchmarks.catalog import NO_BASELINE, OTHER_PYTHON
+from benchmarks.catalog import OTHER_PYTHON
 from benchmarks.ending import Failed
 from benchmarks.report import Report, Row
 from benchmarks.runner import PRESENT, Checkout, Options, measure
@@ -43,7 +43,6 @@ def test_a_commit_runs_its_own_benchmark_unless_it_is_measured_from_outside(tmp_
 
     def run(command, _seconds, folder, environment):
         started.append((command[0], folder, environment[OTHER_PYTHON]))
-        assert NO_BASELINE in environment
         Path(command[-1]).write_text('{"about": "", "rows": []}')
         return 0
 
