@@ -155,6 +155,11 @@ class Scheduler:
         self.send(number)
         return self._process.wait(timeout=30)
 
+    @property
+    def pid(self) -> int:
+        assert self._process is not None
+        return self._process.pid
+
     def ended_with(self) -> int | None:
         """Its exit code, None while it runs."""
         assert self._process is not None

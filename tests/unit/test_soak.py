@@ -27,6 +27,7 @@ from tests.cluster.soak import __main__ as soak
 from tests.cluster.soak import ground as ground_module
 from tests.cluster.soak.acts import Act, Begun, Layer
 from tests.cluster.soak.ground import Ground, Service, SoakFailed
+from tests.cluster.soak.growth import Growth
 from tests.unit.made_up_world import World, framework, operation, where_all_is_well
 from tests.unit.playground.memory_store import Memory
 
@@ -58,6 +59,9 @@ class MadeUpScheduler:
 
 class MadeUpGround(Ground):
     """Without processes of tasks, and without an etcd that could be asked."""
+
+    def own_processes(self) -> dict[str, list[int]]:
+        return {"scheduler": [os.getpid()]}
 
     def _dead(self) -> str | None:
         return None
@@ -192,6 +196,15 @@ def test_a_lost_acknowledged_write_is_found_at_the_end(
     failed(result, f"WRONG: {PREFIX}0000000 has the value None, but 'value-0-")
     assert "FAILED" not in result.output
     assert result.output.count(" 1 lost or wrong;") == 2
+
+
+def test_memory_that_keeps_growing_is_found(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    def leak(growth: Growth, _seconds: float, _kinds: object) -> None:
+        for minute in range(30):
+            growth.add(60.0 * minute, "executor", {"1": {"MB": 20 + minute, "open files": 9}})
+
+    monkeypatch.setattr(Growth, "measure", leak)
+    failed(run(lambda: None), "WRONG: executor: process 1 keeps growing")
 
 
 def test_a_wrong_value_is_found(stage: Stage, run: Run) -> None:

@@ -41,14 +41,14 @@ ACTS = (*FAULTS, *ORDERS)
 @click.option("--minutes", default=10.0, show_default=True, help="Begin no round after that.")
 @click.option("--acts", "most", type=int, help="Begin no round after so many faults and orders.")
 @click.option("--seed", type=int, help="Of the choice of acts; a run prints its own.")
-@click.option("--only", help="Only acts with this in their name.")
+@click.option("--only", multiple=True, help="Only acts with this in their name. Repeatable.")
 @click.option("--each-once", is_flag=True, help="Each act once, one after the other.")
 @click.option("--logs", type=click.Path(path_type=Path), help="Directory for logs, kept.")
 def main(
     minutes: float,
     most: int | None,
     seed: int | None,
-    only: str | None,
+    only: tuple[str, ...],
     each_once: bool,
     logs: Path | None,
 ) -> NoReturn:
@@ -58,7 +58,7 @@ def main(
     seed = Random().randrange(1_000_000) if seed is None else seed
     folder = logs or Path(tempfile.mkdtemp(prefix="holdfast-soak-"))
     folder.mkdir(parents=True, exist_ok=True)
-    acts = [act for act in ACTS if only is None or only in act.name]
+    acts = [act for act in ACTS if not only or any(part in act.name for part in only)]
     if not acts:
         raise click.BadParameter(f"none of {[act.name for act in ACTS]}", param_hint="--only")
     say(f"seed {seed}, logs in {folder}")
@@ -133,6 +133,7 @@ def _round(all_: Ground, acts: list[Act], rng: Random, tally: Tally) -> None:
         # A scheduler ends when it learns late that its session has ended. That is no fault.
         seconds += all_.wait_well(WELL_SECONDS)
     tally.looks += 1
+    tally.growth.measure(time.monotonic(), all_.own_processes())
     tally.note([act.name for act in chosen], seconds)
     say(f"     all is well after {seconds:.1f} s")
 
@@ -187,11 +188,12 @@ def _summary(all_: Ground, tally: Tally) -> int:
         for fault in load.wrong[:10]:
             say(f"    WRONG: {fault}")
         wrong += len(load.wrong)
-    for fault in all_.seen[:10]:
+    faults = [*all_.seen, *tally.growth.faults()]
+    for fault in faults[:10]:
         say(f"WRONG: {fault}")
-    wrong += len(all_.seen)
+    wrong += len(faults)
     say(f"invariants held at each of {tally.looks} looks")
-    for line in tally.lines():
+    for line in [*tally.lines(), "", *tally.growth.lines()]:
         say(line)
     return wrong
 

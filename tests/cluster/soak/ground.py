@@ -210,6 +210,20 @@ class Ground:
                     return one
         return None
 
+    def own_processes(self) -> dict[str, list[int]]:
+        """Return the process ids of Holdfast's schedulers and executors, by their kind."""
+        found = {
+            f"scheduler of {service.name}": [each.pid for each in service.schedulers]
+            for service in self.services
+        }
+        found["executor"] = [
+            record.pid
+            for agent in self.cluster.agents
+            for one in containers(self.cluster, agent.number)
+            for record in one.executor
+        ]
+        return found
+
     def amiss(self) -> str | None:
         """Why not all is well, None when it is."""
         for service in self.services:

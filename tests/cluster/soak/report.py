@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from statistics import median
 
 from holdfast_playground.checker.load import Load
+from tests.cluster.soak.growth import Growth
 
 
 @dataclass(slots=True)
@@ -15,6 +16,7 @@ class Tally:
     acts: Counter[str] = field(default_factory=Counter)
     recovered: defaultdict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
     looks: int = 0
+    growth: Growth = field(default_factory=Growth)
 
     def note(self, names: Sequence[str], seconds: float) -> None:
         """A round with these acts, after whose last end it took so long until all was well."""
