@@ -317,12 +317,19 @@ def test_corrupt_blocks_are_found_by_the_regular_check_and_stored_again(archive)
 
 
 @pytest.mark.long
-def test_a_damaged_backup_is_refused_by_the_check_which_changes_nothing(archive):
+def test_a_damaged_backup_is_refused_by_the_check_which_changes_only_the_index(archive):
+    def files():
+        found = archive.place.rglob("*")
+        return sorted(path for path in found if path.parent.name != "index")
+
     rows(archive)
-    archive.packs(at_least=MB)[0].unlink()
-    files = sorted(archive.place.rglob("*"))
+    pack = archive.packs(at_least=MB)[0]
+    away = pack.rename(archive.folder / "lost pack")
+    before = files()
     assert "lost or damaged" in archive.restore(mode=Mode.CHECK_RESTORE)
-    assert (archive.trouble, sorted(archive.place.rglob("*"))) == (FailureCode.DAMAGED, files)
+    assert (archive.trouble, files()) == (FailureCode.DAMAGED, before)
+    away.rename(pack)
+    assert is_restored(archive), "the rebuilt index must not hide a file that has come back"
 
 
 def test_rest_has_one_level_of_folders_unless_there_is_a_repository_three_deep():
