@@ -100,13 +100,13 @@ def test_the_core_learns_of_a_deletion_without_waiting_for_the_next_look(tmp_pat
     shelf = watched(tmp_path)
     only = shelf.back_up(DB0)
     records = {"backup-nightly": BackupRecord("backup-nightly", 1.0, {"db-0": 2.0})}
-    shelf.run(service(), backups=records)
+    shelf.run(service(), backup_records=records)
     shelf.store.watch.step(shelf.events.append, 0.0)
-    assert list(shelf.events[-1].seen.values()) == [BackupSearchResult(2.0, 2.0)]
+    assert list(shelf.events[-1].newest_backups.values()) == [BackupSearchResult(2.0, 2.0)]
 
     shelf.store.remove(shelf.find().find_by_id(only))
     shelf.store.watch.step(shelf.events.append, 1.0)
-    assert list(shelf.events[-1].seen.values()) == [BackupSearchResult(2.0, 0.0)]
+    assert list(shelf.events[-1].newest_backups.values()) == [BackupSearchResult(2.0, 0.0)]
 
 
 def test_the_core_learns_of_a_trouble_that_a_listing_has_met(tmp_path):
@@ -116,4 +116,4 @@ def test_the_core_learns_of_a_trouble_that_a_listing_has_met(tmp_path):
     (shelf.root / DB0 / "config").unlink()
     assert shelf.store.find(service()).gaps
     shelf.store.watch.step(shelf.events.append, 1.0)
-    assert "has lost" in shelf.events[-1].troubles["archive"]
+    assert "has lost" in shelf.events[-1].problems["archive"]
