@@ -15,7 +15,8 @@ import launch
 
 STUCK = (
     "it finds no block to move. After a failover that is normal for ten minutes. It also skips"
-    " blocks under 10 MB, and needs room. To give up, type `holdfast plan force balance client`"
+    " blocks under 10 MB, and needs room. To give up, type"
+    " `holdfast plan force-complete balance client`"
 )
 ENDINGS = {
     254: STUCK,

@@ -113,8 +113,8 @@ def prepare(downgrade: bool) -> None:
         if not checked or checked.data.decode() != own:
             fail(
                 f"no name node answers, so Hadoop {own} cannot be checked. No node was stopped. If"
-                " the name nodes had this release before, type `holdfast update force-complete"
-                f" client '{instance.NAME}:[prepare-upgrade]'`."
+                " the name nodes had this release before, type `holdfast plan force-complete"
+                f" deploy client '{instance.NAME}:[prepare-upgrade]'`."
             )
     elif running != {own}:
         change(own, running, downgrade)
