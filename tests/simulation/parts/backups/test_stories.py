@@ -10,8 +10,15 @@ from holdfast.core.conditions.summary import all_conditions
 from tests.simulation.faults import Fault
 from tests.simulation.parts.backups.faults import DEPLOYED
 from tests.simulation.parts.backups.services import BACK_UP
-from tests.simulation.parts.backups.stories import ALONE, MEMBERS, SCHEDULED, STOPS, after_a_backup
-from tests.simulation.run import briefly, played, run, scenario_of
+from tests.simulation.parts.backups.stories import (
+    ALONE,
+    MEMBERS,
+    SCHEDULED,
+    SHARDS,
+    STOPS,
+    after_a_backup,
+)
+from tests.simulation.run import briefly, run, scenario_of
 from tests.simulation.world import quiet
 
 pytestmark = pytest.mark.slow
@@ -157,10 +164,9 @@ def test_an_instance_that_is_to_leave_amid_its_restore_gets_all_its_data_first()
     assert re.search(steps, " ".join(world.trace))
 
 
-@pytest.mark.long
 def test_a_shard_returns_to_a_named_volume_in_the_step_that_restores_all():
     """Both orders were deferred. The later one wins for its instance, as it does a step later."""
-    world = played(301803, scenario_of(301803, "mixed"), 10.0)
+    world = after_a_backup(SHARDS, "40:replace_empty:0,90:backup_restore:4,93:restore:0")
     assert not world.judge.violations
     restores, returns = (
         next(line for line in world.trace if f"reply 200: {words}" in line)
