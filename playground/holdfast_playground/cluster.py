@@ -255,7 +255,7 @@ class Cluster:
         """Return when these agents are registered and connected."""
         self._wait(
             lambda: set(numbers) <= set(self.agent_ids()),
-            [agent_name(number) for number in numbers],
+            [*(agent_name(number) for number in numbers), ZOOKEEPER],
             lambda: f"agents {sorted(set(numbers) - set(self.agent_ids()))} did not register",
             seconds,
         )
@@ -264,7 +264,7 @@ class Cluster:
         """Return the leader's URL when there is one."""
         self._wait(
             lambda: self._leader(self.state) is not None,
-            [],
+            [ZOOKEEPER],
             lambda: "no master was elected",
             seconds,
         )
@@ -600,7 +600,7 @@ class Cluster:
         deadline = time.monotonic() + seconds
         while not reached():
             state = self.state
-            for name in (ZOOKEEPER, *needed):
+            for name in needed:
                 if _state_of(state, name)[1] == "dead":
                     raise PlaygroundError(f"{name} ended. {self._tail(name)}")
             if time.monotonic() > deadline:

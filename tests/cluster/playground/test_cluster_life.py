@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import threading
 from pathlib import Path
 
 import _argon2_cffi_bindings
@@ -15,7 +16,7 @@ import click
 import pytest
 
 from holdfast import inputs
-from holdfast_playground import mesos_command
+from holdfast_playground import mesos_command, processes
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.errors import PlaygroundError
 from holdfast_playground.fixtures import ClusterFactory
@@ -147,6 +148,17 @@ def test_what_cannot_be_done_is_said(cluster_factory: ClusterFactory, tmp_path: 
         cluster.agent_stop(1)
     with pytest.raises(PlaygroundError, match="No playground was started"):
         Cluster.open(tmp_path / "empty")
+
+
+def test_an_agent_that_is_slow_to_freeze_needs_no_zookeeper(cluster_factory, monkeypatch) -> None:
+    cluster = cluster_factory(ClusterSpec(agents=1))
+    cluster.zookeeper_stop()
+    send = processes.send
+    with monkeypatch.context() as patch:
+        patch.setattr(processes, "send", lambda *what: threading.Timer(0.5, send, what).start())
+        cluster.agent_stop(1)
+    with pytest.raises(PlaygroundError, match="agent-1 is frozen"):
+        cluster.agent_start(1)
 
 
 def run_cli(
