@@ -28,7 +28,16 @@ def mount(image: Path, megabytes: int, folder: Path) -> None:
             file.truncate(megabytes << 20)
         # No blocks reserved for root, because agents and their tasks run as root here.
         _run("mkfs.ext4", "-q", "-m", "0", "-O", "encrypt", str(image))
-    _run("mount", "-o", "loop", str(image), str(folder))
+    if _loop_devices(image):
+        # A container still has it mounted. mount shares that device; a second would corrupt it.
+        _run("mount", "-o", "loop", str(image), str(folder))
+        return
+    # `mount -o loop` asks every loop device of the machine, and hangs with one that is frozen.
+    device = _run("losetup", "--find", "--show", str(image))
+    try:
+        _run("mount", device, str(folder))
+    finally:
+        _run("losetup", "--detach", device)  # takes effect at the last unmount
 
 
 def lose_unsynced(image: Path, folder: Path) -> None:
@@ -68,7 +77,7 @@ def _loop_devices(image: Path) -> list[str]:
     return found
 
 
-def _run(*command: str) -> None:
+def _run(*command: str) -> str:
     try:
         done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=SECONDS)
     except FileNotFoundError as error:
@@ -79,3 +88,4 @@ def _run(*command: str) -> None:
             f"{done.stderr.strip()}. This needs root and loop devices; start without it "
             "(agent_disk_mb)."
         )
+    return done.stdout.strip()
