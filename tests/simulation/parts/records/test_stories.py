@@ -154,17 +154,19 @@ def test_a_server_that_rebuilt_records_lack_is_fenced():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("at", "result"), [(126.2, "a restore that counts as done"), (170, "a server on restored data")]
-)
-def test_a_restore_of_which_mesos_shows_nothing_is_not_repeated(monkeypatch, at, result):
-    """It has not begun, or servers have written since. The copy and Mesos show the same."""
+@pytest.mark.parametrize(("at", "is_repeated"), [(126.2, True), (170, False)])
+def test_a_restore_of_which_mesos_shows_nothing_is_repeated_only_if_it_has_not_begun(
+    monkeypatch, at, is_repeated
+):
+    """The copy and Mesos show the same if servers have written since. Only the executor knows."""
     monkeypatch.setattr(part, "state", lambda *all_: state(*all_) | {"get_tasks": {}})
     copied = "70:backup_now:0,120:backup_restore:0,126:copy_records:0"
     faults = f"{copied},{at}:end_tasks:0,{at + 0.1}:restore_records:0"
     world = briefly(0, faults, 30.0, "mixed of records backups")
     assert not world.judge.violations
-    assert result in world.seen
+    assert "a server on restored data" in world.seen
+    assert "a restore that counts as done" not in world.seen
+    assert any("begins again" in line for line in world.trace) == is_repeated
     assert any("its restore count as done" in line for line in world.trace)
     assert len(last_copies(world.newest.view)) == 2  # the volumes from before the restore
 
