@@ -1,8 +1,10 @@
 """Stamps on MOUNT disks: one that is used again, a full one, and one without attributes."""
 
 import json
+import os
 import subprocess
 from contextlib import ExitStack
+from itertools import count
 
 import pytest
 
@@ -51,9 +53,11 @@ def cluster(disks, tmp_path_factory):
 
 
 def fill(file):
-    with file.open("wb", buffering=0) as ballast:
-        while True:
-            ballast.write(bytes(4096))
+    """Allocate each block at once. A plain write only reserves blocks, and some come free later."""
+    with file.open("wb") as ballast:
+        subprocess.run(["sync", "-f", file], check=True)
+        for offset in count(0, 4096):
+            os.posix_fallocate(ballast.fileno(), offset, 4096)
 
 
 def test_a_disk_is_used_again_after_its_volume_was_destroyed(cluster, disks, tmp_path):
