@@ -125,17 +125,20 @@ def end_between_launches(rows):
         known = operator_call(rows.cluster, "GET_EXECUTORS")["get_executors"].get("executors", [])
         return any(each["executor_info"]["source"] == rows.name for each in known)
 
-    def has_ended_in_time():
-        rows.end()
-        rows.wait("the executor of the last refused launch ends", lambda: not has_executors())
+    def has_tasks():
         tasks = operator_call(rows.cluster, "GET_TASKS")["get_tasks"].get("tasks", [])
-        if not any(task["task_id"]["value"].startswith(rows.name) for task in tasks):
-            return True
-        rows.start()
-        rows.wait_refused()
-        return False
+        return any(task["task_id"]["value"].startswith(rows.name) for task in tasks)
 
-    rows.wait("the scheduler ends between two launches", has_ended_in_time)
+    # Without offers no launch begins, so none is cut off while it fetches its executor.
+    agents = [{"agent_id": {"value": each}} for each in rows.cluster.agent_ids().values()]
+    for agent in agents:
+        operator_call(rows.cluster, "DEACTIVATE_AGENT", **agent)
+    try:
+        rows.wait("the last launch is refused", lambda: not has_tasks() and not has_executors())
+        rows.end()
+    finally:
+        for agent in agents:
+            operator_call(rows.cluster, "REACTIVATE_AGENT", **agent)
 
 
 @pytest.fixture
