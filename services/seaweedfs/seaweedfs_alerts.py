@@ -110,15 +110,21 @@ def of_copies(found: Mapping[str, Sequence[Volume]]) -> Iterator[Alert]:
 
 
 def of_last_copies(own: Sequence[Volume], found: Mapping[str, Sequence[Volume]]) -> Iterator[Alert]:
-    """The masters forget a volume whose files were all deleted. Its servers keep them open."""
+    """Find the files that were deleted, which the own volume server still keeps open.
+
+    If the masters know of the loss and of another copy, they make a new one. But they forget a
+    volume whose files were all deleted, and releases such as 4.18 go on counting a deleted file.
+    """
     listed = {each["Id"] for has in found.values() for each in has}
-    files = (file_of(each) for each in own if each["Id"] not in listed)
+    only_elsewhere = listed - {each["Id"] for each in found.get(instance.HOST, ())}
+    local = (each for each in own if not each.get("RemoteStorageName"))  # not moved to a cloud tier
+    files = (file_of(each) for each in local if each["Id"] not in only_elsewhere)
     gone = [file for file in files if not file.exists()]
     if gone:
         more = f" and {len(gone) - 1} more" if len(gone) > 1 else ""
         text = (
-            f"the file {gone[0]}{more} is GONE, and no instance that runs has a copy. Do not"
-            f" restart it: the objects end with its next stop. To save them, {README}"
+            f"the file {gone[0]}{more} is GONE, and may have been the last copy. Do not"
+            f" restart it: the objects may end with its next stop. To save them, {README}"
         )
         yield Alert("last copy", text, 60)
 

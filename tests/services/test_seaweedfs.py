@@ -187,6 +187,11 @@ def faults(service: Service, name: str) -> dict[str, str]:
     return dict(looks.faults(service, name, "seaweedfs_alerts"))
 
 
+def keys(service: Service) -> set[str]:
+    """Return the keys of the faults that any instance finds."""
+    return {key for name in service.instances() for key in faults(service, name)}
+
+
 @pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.timeout(900)
@@ -197,13 +202,24 @@ def test_instances_that_serve_warn_of_faults(service: Service) -> None:
     inside(service, "mv data/etcd/member/snap/db data/db")
     looks.await_warning(service, "data/etcd/member/snap/db is GONE")
     assert int(inside(service, "python3 server.py backup | grep -ac 'THE MARK'")) >= 1
-    wait_until(
-        "the copy is missed",
-        lambda: any("copies 1" in faults(service, name) for name in service.instances()),
-        every=1,
-    )
+    # The masters of 4.48 miss the copy. Those of 4.18 go on counting it, so its instance warns.
+    wait_until("the file is missed", lambda: {"copies 1", "last copy"} & keys(service), every=1)
     aside.rename(file)
     inside(service, "mv data/db data/etcd/member/snap/db")
+
+    volume = int(file.stem.removeprefix("moved_"))
+    (holder,) = (
+        told["agent"]
+        for told in service.instances().values()
+        if file.parent.name in (each["id"] for each in told["volumes"])
+    )
+    copy = f"-node {holder}:8082 -volumeId {volume}"
+    holdfast(service.url, "connect", given=f"lock\nvolume.unmount {copy}\nunlock\n")
+    wait_until("the copy is missed", lambda: "copies 1" in keys(service), every=1)
+    holdfast(service.url, "connect", given=f"lock\nvolume.mount {copy}\nunlock\n")
+    wait_until("the copy is back", lambda: "copies 1" not in keys(service), every=1)
+    patient(service).remove_object("moved", "object")
+    patient(service).remove_bucket("moved")
 
     inside(
         service,

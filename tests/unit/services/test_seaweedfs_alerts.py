@@ -99,6 +99,18 @@ def test_a_volume_that_the_masters_have_forgotten(weed):
     assert not texts(weed.of_last_copies(own, {}))  # a new leader is not told yet
 
 
+def test_a_deleted_file_that_the_masters_still_count(weed, monkeypatch):
+    monkeypatch.setattr(weed.instance, "HOST", "127.138.161.13")
+    found = RECORDED["volumes"]
+    (own,) = found["127.138.161.13"]
+    assert "objects/twice_2.dat is GONE" in texts(weed.of_last_copies([own], found))
+    assert not texts(weed.of_last_copies([own], found | {"127.138.161.13": []}))
+    assert not texts(weed.of_last_copies([own | {"RemoteStorageName": "s3.default"}], found))
+    Path("objects").mkdir()
+    Path("objects/twice_2.dat").touch()
+    assert not texts(weed.of_last_copies([own], found))
+
+
 def test_the_leader_is_found_while_the_own_master_is_down(weed, monkeypatch):
     def ask(host, _port, _page):
         if host == weed.instance.HOST:
