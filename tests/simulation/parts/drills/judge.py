@@ -347,7 +347,10 @@ class DrillJudge:
         is_refused = shape.check and run.result is DrillResult.STOPPED
         is_short = 0 < run.spec.seconds < 20 and run.spec.fault is not Fault.WATCH
         in_one_zone = run.spec.fault is Fault.TAKE_ZONE_OUT and _is_crowded(truth.service, run)
-        return self._site.has_route and not (is_refused or is_short or in_one_zone)
+        # The pod `web` has no check, so nothing can show that its task is frozen.
+        is_unchecked = run.spec.fault is Fault.FREEZE_TASK and run.instances == ("web-0",)
+        is_unseen = is_unchecked and [each.check for each in run.failures] == ["noticed"]
+        return self._site.has_route and not (is_refused or is_short or in_one_zone or is_unseen)
 
     def _judge_the_proof(self, truth: Truth) -> None:
         run, fault = truth.run, truth.run.spec.fault

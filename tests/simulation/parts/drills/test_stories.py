@@ -53,6 +53,12 @@ def test_other_sound_services_pass(name, service):
 
 
 @long
+def test_nobody_notices_a_frozen_task_without_a_check():
+    (run,) = runs("70:run_freeze-task:3359")
+    assert (run.instances, failed(run)) == (("web-0",), [DrillCheck.NOTICED])
+
+
+@long
 def test_a_move_outlasts_a_minute_at_the_gate(monkeypatch):
     monkeypatch.setitem(SHAPES, "movable", Shape(moves=True, check=True))
     faults = "1:check_refuses:0,89:fault/check_refuses:90,90:run_move-instance:0"
