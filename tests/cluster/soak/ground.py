@@ -12,6 +12,7 @@ from typing import Any, Final
 import psutil
 import requests
 
+from holdfast.core.view import STALLED_SECONDS
 from holdfast_playground import processes
 from holdfast_playground.checker.etcd import CLIENT_PORT, EtcdStore
 from holdfast_playground.checker.load import Load
@@ -260,6 +261,7 @@ class Ground:
         """Return, once all is well and both stores took some writes, how many seconds it took."""
         began = time.monotonic()
         goals = [service.load.acknowledged + writes for service in self.services]
+        restarted: set[int] = set()
         while True:
             reason = self.amiss()
             if reason is None:
@@ -271,9 +273,23 @@ class Ground:
                 if not short:
                     return time.monotonic() - began
                 reason = f"{short} take no writes"
+            if time.monotonic() - began > STALLED_SECONDS:
+                self._restart_advised_agents(restarted)
             if time.monotonic() - began > seconds:
                 raise SoakFailed(f"not well again within {seconds:g} s: {reason}")
             time.sleep(PAUSE_SECONDS)
+
+    def _restart_advised_agents(self, restarted: set[int]) -> None:
+        """Restart each agent's process once if a condition asks for it, as an operator would."""
+        schedulers = (each for service in self.services for each in service.schedulers)
+        told = " ".join(str(get(scheduler, "conditions")) for scheduler in schedulers)
+        for agent in self.cluster.agents:
+            advice = f"restart the Mesos agent process on {self.ip(agent.number)},"
+            if advice in told and agent.number not in restarted:
+                self.say(f"     agent-{agent.number} is restarted, as a condition advises")
+                restarted.add(agent.number)
+                self.cluster.agent_crash(agent.number)
+                self.cluster.agent_start(agent.number)
 
     def rest(self, seconds: float) -> None:
         """Let time go by, with schedulers tended."""

@@ -41,6 +41,7 @@ from holdfast.core.instances.activity_table import KEEPING_DOWN, Activity
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.ownership import unadopted_names
 from holdfast.core.instances.volumes import volumes_of
+from holdfast.core.plans.actions import OFFERS_RESERVATION
 from holdfast.core.records.failures import FAILURE_SERIES_SECONDS, FailureKind, LastFailure
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.moves import MovePhase
@@ -395,8 +396,30 @@ class _InstanceDiagnosis:
         if seconds < STALLED_SECONDS and not self._fits_no_agent(seconds):
             return None
         text = f"{self._name} has not started for {duration(seconds)}{self._wait_reason_suffix()}"
-        text += self._rollback_suffix()
+        text += self._rollback_suffix() + self._agent_restart_suffix()
         return self._condition(ConditionCode.INSTANCE_STALLED, text, self._explain_command)
+
+    def _agent_restart_suffix(self) -> str:
+        """Return advice if a reachable agent has not offered the unused reservation for long.
+
+        Each request of an agent to re-register replaces the master's list of its reservations. If
+        such a request was sent before a RESERVE had arrived, the master forgets that reservation
+        until the agent registers again (master.cpp, `___reregisterSlave`).
+        """
+        view, pod = self._view, self._pod
+        if pod is None or pod.reservation is None:
+            return ""
+        if not self._wait_reason_suffix().endswith(OFFERS_RESERVATION):
+            return ""
+        if pod.reservation.agent_id in view.unreachable_agents:
+            return ""
+        may_start_at = max((max(task.since, task.backoff_ends_at) for task in pod.tasks), default=0)
+        if view.taken_at - may_start_at < STALLED_SECONDS:
+            return ""
+        return (
+            ". The master may have lost track of the reservation: restart the Mesos agent process"
+            f" on {pod.reservation.hostname}, which then reports it again"
+        )
 
     def _rollback_suffix(self) -> str:
         """Return a sentence if an unfinished update may be why the instance finds no new agent."""

@@ -47,6 +47,9 @@ RELAUNCH = Cause(CauseCode.RELAUNCH, "it is being restarted")
 FOR_BACKUP = Cause(CauseCode.FOR_BACKUP, "its volumes are backed up while it is stopped")
 """Why the other tasks stop before a backup that needs a stopped instance."""
 
+OFFERS_RESERVATION = "offers its reservation again"
+"""How the reason of a wait ends if an instance lacks nothing but the offer of its own agent."""
+
 
 @dataclass(frozen=True, slots=True)
 class StartTasks:
@@ -435,7 +438,7 @@ def _start_action(
     if pod.drained:
         return StartTasks(tasks, waits_for=f"agent {host}, which Mesos drained, is reactivated")
     if not pod.has_live_tasks:
-        return StartTasks(tasks, waits_for=f"agent {host} offers its reservation again")
+        return StartTasks(tasks, waits_for=f"agent {host} {OFFERS_RESERVATION}")
     # The executor runs, so the tasks join it. But first the tasks that are being killed must end.
     for task in pod.tasks:
         if task.live and task.stop_cause and not _is_hanging_backup(work, task, now):
