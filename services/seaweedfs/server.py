@@ -41,6 +41,7 @@ from weed_cluster import (
     administer,
     ask,
     ask_any,
+    current_member,
     has_master,
     is_healthy,
     listed,
@@ -112,7 +113,8 @@ def known_masters() -> List[str]:
     found: List[str] = []
 
     def missing() -> str:
-        found[:] = masters()
+        # A master that leads removes every master that it was not started with.
+        found[:] = masters([current_member()])
         if len(found) < MASTERS:
             return f"There are {len(found)} of {MASTERS} masters."
         if KEEPS_MASTER and instance.HOST not in found:

@@ -46,9 +46,30 @@ def ask_any(hosts: Sequence[str], port: str, page: str) -> Any:
     raise OSError(told)
 
 
-def masters() -> List[str]:
-    """Return the addresses of the masters, which are those of etcd's voters. Raises OSError."""
-    members = ask_any(list(near_masters().values()), "PEER_PORT", "members")
+def current_member() -> str:
+    """Return the address of a member of etcd that has applied its whole log. Raises OSError.
+
+    A member that starts replays its log, and meanwhile lists members that have left long ago. It
+    answers a read only afterwards. Unlike /health, a read also works during the alarm NOSPACE.
+    """
+    told = "no other instance is known"
+    for host in near_masters().values():
+        url = f"https://{host}:{os.environ['CLIENT_PORT']}/v3/kv/range"
+        try:
+            instance.get(url, *FILES, body='{"key": "AA=="}')
+        except OSError as error:
+            told = f"{host}: {error}"
+        else:
+            return host
+    raise OSError(f"no member of etcd reaches a majority ({told})")
+
+
+def masters(asked: Sequence[str] = ()) -> List[str]:
+    """Return the addresses of the masters, which are those of etcd's voters. Raises OSError.
+
+    `asked` are the members of etcd that may answer. By default, any member may.
+    """
+    members = ask_any(asked or list(near_masters().values()), "PEER_PORT", "members")
     # A member that is just starting answers `null`.
     voters = (each for each in members or () if not each.get("isLearner"))
     return sorted(str(urlsplit(each["peerURLs"][0]).hostname) for each in voters)

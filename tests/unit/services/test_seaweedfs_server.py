@@ -1,5 +1,6 @@
 """Decisions of services/seaweedfs/server.py."""
 
+import json
 import re
 from types import ModuleType
 from typing import Any
@@ -75,6 +76,25 @@ def test_a_member_that_is_starting_knows_no_masters(
     """It answers `null`, and the volume server ended with an error."""
     monkeypatch.setattr(cluster, "ask_any", lambda *_question: None)
     assert cluster.masters() == []
+
+
+def test_no_server_starts_with_the_masters_of_a_member_that_replays_its_log(server, monkeypatch):
+    """Such a member lists former members, and answers no read."""
+    monkeypatch.setenv("POD_PEERS", "node-0=10.0.0.5,node-2=10.0.0.7")
+    monkeypatch.setenv("CLIENT_PORT", "2379")
+    monkeypatch.setenv("PEER_PORT", "2380")
+    sleep = Mock()
+    monkeypatch.setattr("time.sleep", sleep)
+
+    def get(url, *_files, body=""):
+        has_replayed = sleep.called and "//10.0.0.7:" in url
+        if body and not has_replayed:
+            raise TimeoutError("timed out")
+        hosts = ("10.0.0.5" if has_replayed else "10.0.0.99", "127.0.0.1", "10.0.0.7")
+        return json.dumps([{"peerURLs": [f"https://{host}:2380"]} for host in hosts])
+
+    monkeypatch.setattr(server.instance, "get", get)
+    assert server.known_masters() == ["10.0.0.5", "10.0.0.7", "127.0.0.1"]
 
 
 def test_new_masters_create_no_volume_before_they_know_the_restored_ones(
