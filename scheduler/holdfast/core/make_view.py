@@ -141,6 +141,7 @@ def _view_builder(parts: CoreParts, session: MesosSession, now: float) -> partia
         adoption=ledger.adoption,
         adoption_wait_reason=parts.adoption_runner.wait_description,
         adoption_lost_volumes=parts.adoption_runner.missing_volume_messages,
+        adoption_unanswered=parts.adoption_runner.unanswered_names,
         adoption_twins=parts.adoption_runner.twins,
         switchovers=ledger.switchovers,
         announced=ledger.announced,

@@ -322,6 +322,8 @@ class View:
     """Why the adoption does not continue. "" if it does not wait."""
     adoption_lost_volumes: Mapping[str, str] = field(default_factory=dict)
     """For each instance whose agent lacks one of its volumes: which volume, and what to do."""
+    adoption_unanswered: frozenset[str] = frozenset()
+    """The instances whose agent gave no usable response when the adoption last asked it."""
 
     # -- drills, which cause a failure on purpose -----------------------------------------------
 

@@ -153,6 +153,11 @@ class AdoptionRunner:
             if isinstance(holding, Holding) and holding.missing_volumes
         }
 
+    @property
+    def unanswered_names(self) -> frozenset[str]:
+        """The instances whose agent gave no usable response in its last survey."""
+        return frozenset(name for name, held in self._holdings.items() if isinstance(held, str))
+
     def may_have_volumes(self, name: str) -> bool:
         """Return False if the instance's agent gave no usable response, or lacks a volume."""
         holding = self._holdings.get(name)

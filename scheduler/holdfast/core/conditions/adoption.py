@@ -149,7 +149,8 @@ def _is_unreachable(view: View, pod: Pod) -> bool:
     """Return whether Mesos has lost the instance's agent, or the agent does not answer."""
     if pod.reservation is not None and pod.reservation.agent_id in view.unreachable_agents:
         return True
-    return any(task.uncertain for task in pod.old_tasks)
+    # A stopped instance has no task that could become unreachable.
+    return pod.name in view.adoption_unanswered or any(task.uncertain for task in pod.old_tasks)
 
 
 def _describe_outage(view: View, pod: Pod, old_scheduler: OldScheduler) -> str:

@@ -35,6 +35,10 @@ STORIES = {
         *("commons", FINISHED),
     ),
     "a lost machine is given up": (f"{FIRST},50:removed:1", "marathon", "db-1 is being replaced"),
+    "a new scheduler names the lost machine of a suspended app": (
+        f"{FIRST},50:wipe:2,200:kill:0",
+        *("suspended", "db-2 is being replaced"),
+    ),
     "dcos-commons is uninstalled in a pause": (f"{FIRST},60:old_removed:1", "commons", FINISHED),
     "an uninstall after an undo spares the old service": (
         *(f"{FIRST},60:undo:0,120:uninstall:0", "commons", UNDONE),
