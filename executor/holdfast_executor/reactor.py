@@ -94,7 +94,8 @@ class Reactor:
             # A callback can close a file and watch another with its number, which is not ready.
             ready = [(fd, self._watches[fd][1]) for fd, _ in found if fd in self._watches]
             for fd, callback in ready:
-                if fd in self._watches:
+                # The former callback must not run either: it would read from the other file.
+                if fd in self._watches and self._watches[fd][1] == callback:
                     callback()
             self._run_timers()
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from holdfast_executor.output import Passthrough, Pump, RotatingFile, sandbox_stream, telling_line
-from holdfast_executor.reactor import Reactor
+from holdfast_executor.reactor import READ, Reactor
 
 
 @pytest.fixture
@@ -231,3 +231,28 @@ def test_a_file_that_somebody_removes_or_moves_is_begun_anew(tmp_path: Path) -> 
     file.close()
     assert path.read_bytes() == b"three"
     assert (tmp_path / "kept").read_bytes() == b"two0123456789"
+
+
+def test_a_closed_pump_takes_nothing_from_the_pipe_that_has_got_its_number():
+    """A child ends and another starts in the turn of the loop that finds the first pipe ready."""
+    reactor, first, second = Reactor(), [], []
+    woken, wake = os.pipe()
+
+    def exchange():
+        reactor.unwatch(woken)
+        former.finish()
+        pump = Pump(reactor, second.append)
+        os.write(pump.write_end, b"second")
+        pump.started()
+        reactor.call_later(0, pump.finish)
+        reactor.call_later(0, reactor.stop)
+
+    os.write(wake, b"!")
+    reactor.watch(woken, READ, exchange)
+    former = Pump(reactor, first.append)
+    os.write(former.write_end, b"first")
+    former.started()
+    reactor.run()
+    os.close(woken)
+    os.close(wake)
+    assert (first, second) == ([b"first"], [b"second"])
