@@ -77,12 +77,12 @@ class Authority:
         """Return the certificates that a task sends together with its own."""
         return tuple(certificate for certificate in self.chain if not is_root(certificate))
 
-    def issue(self, wanted: Certificate) -> Issued:
-        """Create a new key with a certificate, which expires no later than the authority's.
+    def issue(self, wanted: Certificate, key: rsa.RSAPrivateKey | None = None) -> Issued:
+        """Create a certificate for the key or a new one. It expires no later than the authority's.
 
         Start and end come from the same clock.
         """
-        key = rsa.generate_private_key(public_exponent=65537, key_size=TASK_KEY_BITS)
+        key = key or rsa.generate_private_key(public_exponent=65537, key_size=TASK_KEY_BITS)
         signer = self.chain[0]
         ends = datetime.datetime.fromtimestamp(wanted.expires, datetime.UTC)
         builder = (

@@ -29,6 +29,8 @@ from holdfast_executor.contract.masking import ENV_REPOSITORY, Mask
 from holdfast_executor.contract.transfer import ENV_KEYS
 
 if TYPE_CHECKING:
+    from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
+
     from holdfast.secrets.authority import Authority
     from holdfast.secrets.own import OwnAuthority
     from holdfast.secrets.transfer_keys import TransferKeys
@@ -213,18 +215,23 @@ class Delivery:
     def filled(self, operations: Sequence[Mapping[str, Any]]) -> tuple[Mapping[str, Any], ...]:
         """Return the operations of an ACCEPT with all secrets filled in. Raises Unavailable."""
         return tuple(
-            operation
-            if operation["type"] != "LAUNCH"
-            else {
-                **operation,
-                "launch": {
-                    "task_infos": [self._filled(info) for info in operation["launch"]["task_infos"]]
-                },
-            }
+            self._filled_launch(operation) if operation["type"] == "LAUNCH" else operation
             for operation in operations
         )
 
-    def _filled(self, info: Mapping[str, Any]) -> Mapping[str, Any]:
+    def _filled_launch(self, operation: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Return a LAUNCH, which has tasks of one instance, with all secrets filled in.
+
+        Certificates of the same name get the same key. The tasks share those files, and one may
+        read the certificate before the next task's start replaces the files, and the key after it.
+        """
+        task_keys: dict[str, RSAPrivateKey] = {}
+        infos = [self._filled(info, task_keys) for info in operation["launch"]["task_infos"]]
+        return {**operation, "launch": {"task_infos": infos}}
+
+    def _filled(
+        self, info: Mapping[str, Any], task_keys: "dict[str, RSAPrivateKey]"
+    ) -> Mapping[str, Any]:
         if isinstance(info["data"], Complete):
             return info
         launch = TaskLaunch.decode(info["data"])
@@ -242,7 +249,7 @@ class Delivery:
         secrets = (
             *self._handed(stored, launch.container is not None),
             *(self._tool_folder(each, info) for each in folders),
-            *self._certificates(launch),
+            *self._certificates(launch, task_keys),
             *self._repository(launch.repository, info),
         )
         filled = launch._replace(secrets=secrets, certificates=(), repository="")
@@ -334,15 +341,19 @@ class Delivery:
         self._mask.add(content)
         return secret._replace(content=content)
 
-    def _certificates(self, launch: TaskLaunch) -> Iterator[Secret]:
+    def _certificates(
+        self, launch: TaskLaunch, task_keys: "dict[str, RSAPrivateKey]"
+    ) -> Iterator[Secret]:
+        """Yield the files of a task's certificates. New keys are added to `task_keys`, by name."""
         for wanted in launch.certificates:
             reason = self._no_certificates()
             if self._authority is None or reason:
                 raise Unavailable(f"for a certificate: {reason}")
             try:
-                issued = self._authority.issue(wanted)
+                issued = self._authority.issue(wanted, task_keys.get(wanted.name))
             except ValueError as error:  # for example, an invalid name
                 raise Unavailable(f"for certificate {wanted.name}: {error}") from error
+            task_keys[wanted.name] = issued.key
             from holdfast.secrets import forms
 
             yield from forms.files(wanted, issued, self._authority)

@@ -65,6 +65,23 @@ def test_values_and_certificates_are_filled_in(tmp_path: Path) -> None:
     assert delivery.filled(plain) == plain
 
 
+def test_tasks_that_share_the_files_of_a_certificate_share_its_key() -> None:
+    """Otherwise a server can read the certificate of one task, and the key of the next."""
+    delivery = Delivery(None, authority.create("demo", NOW), lambda: NOW)
+    (shared,) = BOTH.certificates
+    wanted = (shared, shared._replace(common_name="second"), shared._replace(name="other"))
+    infos = [{"data": TaskLaunch("run", {}, certificates=(each,)).encode()} for each in wanted]
+    operation = {"type": "LAUNCH", "launch": {"task_infos": infos}}
+    keys = [
+        secret.content
+        for instance in delivery.filled([operation, operation])
+        for info in instance["launch"]["task_infos"]
+        for secret in TaskLaunch.decode(info["data"]).secrets
+        if secret.file.endswith(".key")
+    ]
+    assert [keys.index(key) for key in keys] == [0, 0, 2, 3, 3, 5]
+
+
 def test_what_cannot_be_filled_in(tmp_path: Path) -> None:
     (tmp_path / "a").write_bytes(b"hid\0den")
     store = SecretStore(tmp_path, {})
