@@ -70,6 +70,7 @@ class TriggerJudge(Judge):
                 self._deployed = data["config"]
             elif path == f"{TRIGGERS_FOLDER}cleanup" and data is not None:
                 self._note_shrink(TRIGGER_RECORD_CODEC.from_json(data).counts.get("db"))
+        self._note_brief_growth(wanted)
         self._note_instances()
         for path, data in writes:
             if path.startswith(TRIGGERS_FOLDER) and data is not None:
@@ -96,6 +97,15 @@ class TriggerJudge(Judge):
         is_asked = any(self._editions(each)["count"] == count for each in self._configs)
         if is_asked and former and count < former.counts.get("db", 0):
             self._count = count
+
+    def _note_brief_growth(self, wanted):
+        """A growth to the `wanted` instances may be deployed, and be undone in the same commit."""
+        if self._count is None or len(wanted) <= max(self._count, len(self._wanted())):
+            return
+        pods = self.plans.pods
+        servers = (name in pods and pods[name].task("server") for name in wanted)
+        if all(server and server.running for server in servers):
+            self.reasons["cleanup"] = self._clock.now
 
     def _note_instances(self):
         """Note a growth once it is deployed, and other volumes or servers."""

@@ -82,3 +82,10 @@ def test_a_count_that_shrinks_and_grows_in_one_commit_is_followed_by_a_cleanup(m
     assert shrunk == grown
     trace = "\n".join(world.trace)
     assert trace.index("task leave is TASK_FINISHED") < trace.index("plan cleanup starts")
+
+
+def test_a_growth_that_is_undone_in_the_commit_that_deploys_it_may_start_a_cleanup():
+    world = briefly(500267, "40.48:update:5990,45.34:update:4361", 30.0, "triggers")
+    assert not world.judge.violations
+    (started,) = (line.split()[0] for line in world.trace if "plan cleanup starts" in line)
+    assert started == [line.split()[0] for line in world.trace if "db.count" in line][-1]
