@@ -25,6 +25,7 @@ from holdfast.agent.backup.restic_urls import SHARED
 from holdfast.agent.backup.rules.manifest import SavedVolume
 from holdfast.agent.backup.rules.work import Commands, Mode, Work
 from holdfast.service.backup_section import MEMORY_MB
+from holdfast_playground.disks import attached
 
 MEGABYTES = 1500
 ROUNDS = 4
@@ -153,7 +154,8 @@ def on_xfs() -> Iterator[Bench]:
         with image.open("wb") as file:
             file.truncate(12 * 2**30)
         subprocess.run(["mkfs.xfs", "-q", str(image)], check=True)
-        subprocess.run(["mount", "-o", "loop", str(image), str(disk)], check=True)
+        with attached(image) as device:
+            subprocess.run(["mount", device, str(disk)], check=True)
         try:
             yield Bench(disk)
         finally:

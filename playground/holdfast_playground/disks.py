@@ -2,13 +2,14 @@
 machine's disk, and can encrypt volumes.
 """
 
+import errno
 import fcntl
 import os
 import struct
 import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 from typing import Final
 
@@ -29,12 +30,28 @@ def mount(image: Path, megabytes: int, folder: Path) -> None:
             file.truncate(megabytes << 20)
         # No blocks reserved for root, because agents and their tasks run as root here.
         _run("mkfs.ext4", "-q", "-m", "0", "-O", "encrypt", str(image))
-    if _loop_devices(image):
-        # A container still has it mounted. mount shares that device; a second would corrupt it.
-        _run("mount", "-o", "loop", str(image), str(folder))
-        return
-    with attached(image) as device:
+    # A container may still have it mounted. Share that device: a second would corrupt the image.
+    with _held_device(image) as held, nullcontext(held) if held else attached(image) as device:
         _run("mount", device, str(folder))
+
+
+@contextmanager
+def _held_device(image: Path) -> Iterator[str]:
+    """Yield the loop device that has the image, or "". Meanwhile it outlasts its last unmount."""
+    for number, device in _loop_devices(image).items():
+        try:
+            opened = os.open(device, os.O_RDONLY)
+        except OSError as error:
+            if error.errno != errno.ENXIO:  # ENXIO: the kernel is detaching it
+                raise
+            continue
+        try:
+            if number in _loop_devices(image):
+                yield device
+                return
+        finally:
+            os.close(opened)
+    yield ""
 
 
 @contextmanager
@@ -77,13 +94,14 @@ def release(image: Path, folder: Path) -> None:
         time.sleep(POLL_SECONDS)
 
 
-def _loop_devices(image: Path) -> list[str]:
-    """Return "major:minor" of the devices that have the image."""
-    found = []
+def _loop_devices(image: Path) -> dict[str, str]:
+    """Return the paths of the devices that have the image, by "major:minor"."""
+    found = {}
     for file in Path("/sys/block").glob("loop*/loop/backing_file"):
         with suppress(OSError):  # it has ended meanwhile
             if Path(file.read_text().rstrip("\n")) == image.resolve():
-                found.append((file.parent.parent / "dev").read_text().strip())
+                device = file.parent.parent
+                found[(device / "dev").read_text().strip()] = f"/dev/{device.name}"
     return found
 
 

@@ -41,12 +41,15 @@ def freeze_a_loop_device(stack, file):
 
 def test_a_disk_is_mounted_while_another_loop_device_hangs(tmp_path):
     image, folder = tmp_path / "disk.ext4", tmp_path / "agent"
+    again = tmp_path / "again"
     folder.mkdir()
+    again.mkdir()
     with ExitStack() as stack:
         freeze_a_loop_device(stack, tmp_path / "volume")
         disks.mount(image, 16, folder)
-    assert folder.is_mount()
-    run("umount", str(folder))
+        disks.mount(image, 16, again)
+    assert (folder.is_mount(), again.is_mount()) == (True, True)
+    run("umount", str(folder), str(again))
     disks.release(image, folder)  # fails if the loop device stays
 
 
