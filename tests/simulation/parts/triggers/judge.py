@@ -63,6 +63,10 @@ class TriggerJudge(Judge):
         left_users_alone = self._leaves_users_alone()  # an update can follow a launch in one commit
         super().stored(writes)
         for path, data in writes:
+            # Its definition was the target, even if a second update follows in this commit.
+            if path.startswith("revisions/") and data is not None:
+                self._note_users(data["config"])
+        for path, data in writes:
             self._look_for_secrets(path, data)
             if path == "target" and data is not None:
                 self._new_target(data["id"])
@@ -83,11 +87,15 @@ class TriggerJudge(Judge):
                 self._of_cleanup(before, pod)
                 self._of_launches(pod, was_calm, left_users_alone)
 
-    def _new_target(self, id_):
+    def _note_users(self, id_):
+        """Note whether that definition has another file of users than the target."""
         if self._target_id is not None and id_ != self._target_id:
             old, new = (self._editions(each) for each in (self._target_id, id_))
             if old["users"] != new["users"]:
                 self.reasons["users"] = self._clock.now
+
+    def _new_target(self, id_):
+        self._note_users(id_)
         if id_ != self._target_id:
             self._target_id, self._target_since = id_, self._clock.now
 

@@ -89,3 +89,12 @@ def test_a_growth_that_is_undone_in_the_commit_that_deploys_it_may_start_a_clean
     assert not world.judge.violations
     (started,) = (line.split()[0] for line in world.trace if "plan cleanup starts" in line)
     assert started == [line.split()[0] for line in world.trace if "db.count" in line][-1]
+
+
+def test_users_that_change_and_change_back_in_one_commit_may_be_applied_again():
+    pause = "86.30:pod_pause:7002,86.60:session_lost:3790,117.06:store_slow:1515"
+    updates = "182.92:update:2399,189.64:update:8661"
+    faults = f"60.82:update:7786,{pause},118.65:link_reset:2276,{updates}"
+    world = briefly(500362, faults, 30.0, "triggers")
+    assert not world.judge.violations
+    assert "plan users starts as run 3" in "\n".join(world.trace)
