@@ -54,7 +54,7 @@ def parts(day, folder):
         seeds = ["--seeds", str(count), "--start", f"{day}00000"]
         found[f"seeds-{name}"] = ["tests.simulation.run", "--service", name, *seeds]
     return found | {
-        "killed-schedulers": ["tests.cluster.stages", "1", "26"],
+        "killed-schedulers": ["tests.cluster.stages"],
         "failovers": ["tests.storage.failovers", "--count", "100", "--start", f"{day}00"],
         "soak": ["tests.cluster.soak", "--minutes", "30"],
         "drills": ["tests.cluster.soak.drills", str(folder / "drills")],

@@ -2,8 +2,8 @@
 
 Real processes, killed for good: each time another one goes on from the records. Several services,
 each with its own number, go through that at once on one cluster. All boundaries, one after the
-other, which takes a while: `python -m tests.cluster.stages 1 26`. It ends with exit code 1 when a
-scheduler still died at the last number: then there may be more boundaries than that.
+other, which takes a while: `python -m tests.cluster.stages`. It goes on until no scheduler reaches
+its boundary any more.
 """
 
 import signal
@@ -27,6 +27,7 @@ from tests.cluster.dying_scheduler import DIES, arm
 from tests.cluster.running_service import EXIT_LEADERSHIP_LOST, Scheduler, wait_until
 
 AT_ONCE = 4
+MOST_BOUNDARIES = 60
 PATIENCE_SECONDS = 120.0
 SPEC = ClusterSpec(agents=2, ping_timeout_seconds=1)
 
@@ -145,17 +146,19 @@ def trials(cluster: Cluster, folder: Path, numbers: Sequence[int]) -> list[tuple
 
 
 def main() -> None:
-    """Try the boundaries from the first number given to the last one."""
-    first, last = int(sys.argv[1]), int(sys.argv[2])
+    """Try one boundary after the other, until neither stage has so many."""
     folder = Path(tempfile.mkdtemp(prefix="holdfast-stages-"))
+    print(f"logs are in {folder}")
     with running(folder / "cluster", SPEC, keep_logs=True) as cluster:
-        died = trials(cluster, folder, range(first, last + 1))
-    for number, (deploying, replacing) in enumerate(died, first):
-        print(f"{number}: died in the deployment: {deploying}, in the replacement: {replacing}")
-    print(f"all is well; logs are in {folder}")
-    if any(died[-1]):
-        sys.exit(f"a scheduler still died at boundary {last}: there may be more of them")
-    print(f"boundary {last} was reached in neither part: there are no more of them")
+        for first in range(1, MOST_BOUNDARIES, AT_ONCE):
+            died = trials(cluster, folder, range(first, first + AT_ONCE))
+            for number, (deploying, replacing) in enumerate(died, first):
+                told = f"died in the deployment: {deploying}, in the replacement: {replacing}"
+                print(f"{number}: {told}", flush=True)
+            if not any(map(any, died)):
+                print(f"all is well, and there are fewer than {first} boundaries")
+                return
+    sys.exit(f"a scheduler still died near boundary {MOST_BOUNDARIES}: a stage does not end")
 
 
 if __name__ == "__main__":
