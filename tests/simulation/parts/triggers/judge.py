@@ -59,7 +59,7 @@ class TriggerJudge(Judge):
 
     def stored(self, writes):
         before, was_calm = dict(self.plans.pods), self._deployed == self._target_id
-        wanted = self._wanted() if self._target_id else []
+        wanted, count = self._wanted() if self._target_id else [], self._count
         left_users_alone = self._leaves_users_alone()  # an update can follow a launch in one commit
         super().stored(writes)
         for path, data in writes:
@@ -74,7 +74,7 @@ class TriggerJudge(Judge):
                 self._deployed = data["config"]
             elif path == f"{TRIGGERS_FOLDER}cleanup" and data is not None:
                 self._note_shrink(TRIGGER_RECORD_CODEC.from_json(data).counts.get("db"))
-        self._note_brief_growth(wanted)
+        self._note_brief_growth(wanted, count)
         self._note_instances()
         for path, data in writes:
             if path.startswith(TRIGGERS_FOLDER) and data is not None:
@@ -106,9 +106,9 @@ class TriggerJudge(Judge):
         if is_asked and former and count < former.counts.get("db", 0):
             self._count = count
 
-    def _note_brief_growth(self, wanted):
-        """A growth to the `wanted` instances may be deployed, and be undone in the same commit."""
-        if self._count is None or len(wanted) <= max(self._count, len(self._wanted())):
+    def _note_brief_growth(self, wanted, count):
+        """A growth from `count` to the `wanted` instances may end and be undone in one commit."""
+        if count is None or len(wanted) <= max(count, len(self._wanted())):
             return
         pods = self.plans.pods
         servers = (name in pods and pods[name].task("server") for name in wanted)
