@@ -9,7 +9,7 @@ import struct
 import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
@@ -30,14 +30,16 @@ def mount(image: Path, megabytes: int, folder: Path) -> None:
             file.truncate(megabytes << 20)
         # No blocks reserved for root, because agents and their tasks run as root here.
         _run("mkfs.ext4", "-q", "-m", "0", "-O", "encrypt", str(image))
-    # A container may still have it mounted. Share that device: a second would corrupt the image.
-    with _held_device(image) as held, nullcontext(held) if held else attached(image) as device:
+    with _device_of(image) as device:
         _run("mount", device, str(folder))
 
 
 @contextmanager
-def _held_device(image: Path) -> Iterator[str]:
-    """Yield the loop device that has the image, or "". Meanwhile it outlasts its last unmount."""
+def _device_of(image: Path) -> Iterator[str]:
+    """Yield the loop device that has the image, or else a new one. It stays attached meanwhile.
+
+    A container may still have the image mounted, and a second device would corrupt it.
+    """
     for number, device in _loop_devices(image).items():
         try:
             opened = os.open(device, os.O_RDONLY)
@@ -51,7 +53,8 @@ def _held_device(image: Path) -> Iterator[str]:
                 return
         finally:
             os.close(opened)
-    yield ""
+    with attached(image) as device:
+        yield device
 
 
 @contextmanager
