@@ -41,7 +41,6 @@ from holdfast.core.instances.activity_table import KEEPING_DOWN, Activity
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.ownership import unadopted_names
 from holdfast.core.instances.volumes import volumes_of
-from holdfast.core.plans.actions import OFFERS_RESERVATION
 from holdfast.core.records.failures import FAILURE_SERIES_SECONDS, FailureKind, LastFailure
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.moves import MovePhase
@@ -409,7 +408,8 @@ class _InstanceDiagnosis:
         view, pod = self._view, self._pod
         if pod is None or pod.reservation is None:
             return ""
-        if not self._wait_reason_suffix().endswith(OFFERS_RESERVATION):
+        explanation = view.explanations.get(self._name)
+        if explanation is None or not explanation.lacks_only_offer:
             return ""
         if pod.reservation.agent_id in view.unreachable_agents:
             return ""

@@ -60,6 +60,8 @@ class WaitReason:
     """Whether the instance needs more resources than it has reserved on its agent."""
     since: float | None = None
     """When the wait began, if its length should be shown."""
+    lacks_only_offer: bool = False
+    """Whether the instance has a reservation, and nothing is known that keeps it from an offer."""
 
     def describe(self, down: Mapping[str, Mapping[str, str]], name: str, now: float) -> str:
         """Return the sentence that operators read about the instance `name`.

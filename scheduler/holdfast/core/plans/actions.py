@@ -47,9 +47,6 @@ RELAUNCH = Cause(CauseCode.RELAUNCH, "it is being restarted")
 FOR_BACKUP = Cause(CauseCode.FOR_BACKUP, "its volumes are backed up while it is stopped")
 """Why the other tasks stop before a backup that needs a stopped instance."""
 
-OFFERS_RESERVATION = "offers its reservation again"
-"""How the reason of a wait ends if an instance lacks nothing but the offer of its own agent."""
-
 
 @dataclass(frozen=True, slots=True)
 class StartTasks:
@@ -62,6 +59,8 @@ class StartTasks:
     complete reservation of the instance."""
     waits_for: str = "an offer fits"
     """The end of the sentence "it waits until ...", which operators see until the launch."""
+    has_idle_reservation: bool = False
+    """Whether nothing runs on the instance's reservation, so that its agent should offer it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -438,7 +437,8 @@ def _start_action(
     if pod.drained:
         return StartTasks(tasks, waits_for=f"agent {host}, which Mesos drained, is reactivated")
     if not pod.has_live_tasks:
-        return StartTasks(tasks, waits_for=f"agent {host} {OFFERS_RESERVATION}")
+        awaited = f"agent {host} offers its reservation again"
+        return StartTasks(tasks, waits_for=awaited, has_idle_reservation=True)
     # The executor runs, so the tasks join it. But first the tasks that are being killed must end.
     for task in pod.tasks:
         if task.live and task.stop_cause and not _is_hanging_backup(work, task, now):

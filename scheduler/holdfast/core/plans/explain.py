@@ -63,6 +63,8 @@ class Explanation:
     """What the instance waits for, in one line."""
     agents: Refusals
     """Why each agent does not fit."""
+    lacks_only_offer: bool = False
+    """Whether the instance has a reservation, and nothing is known that keeps it from an offer."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -288,7 +290,7 @@ class Explanations(Mapping[str, Explanation]):
                 self._placement_cache[key] = self._explain_placement(name, entry.refusals)
             placement = self._placement_cache[key]
             return Explanation(reason + placement.reason, placement.agents)
-        return Explanation(reason, entry.refusals)
+        return Explanation(reason, entry.refusals, entry.reason.lacks_only_offer)
 
     def _explain_placement(self, name: str, offer_refusals: Refusals) -> Explanation:
         """Explain why an instance without a reservation finds no agent.

@@ -97,8 +97,13 @@ class TaskStarter:
             if why:
                 return WorkResult(WaitReason(why))
 
-        awaited = self._describe_awaited_offer(name, pod, start, writers)
-        reason = WaitReason(f"{_describe_last_failure(pod)}it waits until {awaited}")
+        awaited_elsewhere = self._unreachable.describe_wait_for_reservation(name)
+        obstacles = self._describe_obstacles(name, pod, writers)
+        awaited = awaited_elsewhere or start.waits_for
+        reason = WaitReason(
+            f"{_describe_last_failure(pod)}it waits until {awaited}{obstacles}",
+            lacks_only_offer=start.has_idle_reservation and not (awaited_elsewhere or obstacles),
+        )
         return WorkResult(reason, job.requirement(name, start))
 
     def _why_secrets_missing(self, job: PlanJob, pod: Pod | None, start: StartTasks) -> str | None:
@@ -158,19 +163,19 @@ class TaskStarter:
             hold = f"{name} is not ready"
         return f"plan {plan_name} waits: {hold}" if hold else None
 
-    def _describe_awaited_offer(
-        self, name: str, pod: Pod | None, start: StartTasks, writers: Sequence[PossibleWriter]
+    def _describe_obstacles(
+        self, name: str, pod: Pod | None, writers: Sequence[PossibleWriter]
     ) -> str:
-        """Return the end of the sentence "it waits until ...", with advice for the operator."""
-        awaited = self._unreachable.describe_wait_for_reservation(name) or start.waits_for
+        """Return what else delays the launch, with advice, to follow the awaited offer, or ""."""
+        text = ""
         why_deactivated = why_agent_deactivated(pod, self._gate.deactivated_agents)
         if why_deactivated:
-            awaited += f"; {why_deactivated}"
+            text += f"; {why_deactivated}"
         if writers:
-            awaited += f"; {blocked_start_message(self._ledger, name, writers)}"
+            text += f"; {blocked_start_message(self._ledger, name, writers)}"
         elif pod is not None and pod.replace_at is not None:
-            awaited += _DELAYED_REPLACE_HINT
-        return awaited
+            text += _DELAYED_REPLACE_HINT
+        return text
 
 
 def _describe_last_failure(pod: Pod | None) -> str:
