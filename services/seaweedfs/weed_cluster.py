@@ -4,9 +4,11 @@ It needs Python 3.8 or later and nothing else.
 """
 
 import os
+import ssl
 import subprocess
 import sys
-from typing import Any, Dict, Iterable, List, Mapping, Sequence
+import urllib.request
+from typing import Any, Callable, Dict, Iterable, List, Mapping, Sequence, Tuple
 from urllib.parse import urlsplit
 
 import instance
@@ -35,15 +37,31 @@ def near_masters() -> Dict[str, str]:
     return {**own, **{name: host for name, host in instance.peers().items() if has_master(name)}}
 
 
-def ask_any(hosts: Sequence[str], port: str, page: str) -> Any:
-    """Return the first answer. Raises OSError if there is none."""
+def first_answer(hosts: Iterable[str], question: Callable[[str], Any]) -> Tuple[str, Any]:
+    """Return the first host that answers, and its answer. Raises OSError if there is none."""
     told = "no other instance is known"
     for host in hosts:
         try:
-            return ask(host, port, page)
+            return host, question(host)
         except OSError as error:
             told = f"{host}: {error}"
     raise OSError(told)
+
+
+def ask_any(hosts: Sequence[str], port: str, page: str) -> Any:
+    """Return the first answer. Raises OSError if there is none."""
+    return first_answer(hosts, lambda host: ask(host, port, page))[1]
+
+
+def read_any_key(host: str) -> None:
+    """Make a linearizable read from a member of etcd. Raises OSError."""
+    trust = ssl.create_default_context(cafile=FILES[0])
+    trust.load_cert_chain(*FILES[1])
+    opener = urllib.request.build_opener(
+        urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust)
+    )
+    url = f"https://{host}:{os.environ['CLIENT_PORT']}/v3/kv/range"
+    opener.open(url, b'{"key": "AA=="}', timeout=instance.SECONDS).close()
 
 
 def current_member() -> str:
@@ -52,16 +70,10 @@ def current_member() -> str:
     A member that starts replays its log, and meanwhile lists members that have left long ago. It
     answers a read only afterwards. Unlike /health, a read also works during the alarm NOSPACE.
     """
-    told = "no other instance is known"
-    for host in near_masters().values():
-        url = f"https://{host}:{os.environ['CLIENT_PORT']}/v3/kv/range"
-        try:
-            instance.get(url, *FILES, body='{"key": "AA=="}')
-        except OSError as error:
-            told = f"{host}: {error}"
-        else:
-            return host
-    raise OSError(f"no member of etcd reaches a majority ({told})")
+    try:
+        return first_answer(near_masters().values(), read_any_key)[0]
+    except OSError as error:
+        raise OSError(f"no member of etcd reaches a majority ({error})") from None
 
 
 def masters(asked: Sequence[str] = ()) -> List[str]:

@@ -95,11 +95,9 @@ def get(
     url: str,
     authority: Optional[str] = None,
     certificate: Optional[Tuple[str, str]] = None,
-    *,
-    body: str = "",
     **headers: str,
 ) -> str:
-    """Return the text at the URL. With a `body`, the request is a POST. Raises OSError.
+    """Return the text at the URL. Raises OSError.
 
     `authority` is the file that https trusts, `certificate` the files of this client's own.
     """
@@ -109,7 +107,7 @@ def get(
     opener = urllib.request.build_opener(
         urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust)
     )
-    request = urllib.request.Request(url, body.encode() or None)
+    request = urllib.request.Request(url)
     request.unredirected_hdrs.update(headers)  # a login must not follow a redirect
     with opener.open(request, timeout=SECONDS) as answer:
         return str(answer.read().decode())

@@ -5,6 +5,7 @@ import re
 from types import ModuleType
 from typing import Any
 from unittest.mock import Mock
+from urllib.parse import urlsplit
 
 import pytest
 
@@ -86,13 +87,19 @@ def test_no_server_starts_with_the_masters_of_a_member_that_replays_its_log(serv
     sleep = Mock()
     monkeypatch.setattr("time.sleep", sleep)
 
-    def get(url, *_files, body=""):
-        has_replayed = sleep.called and "//10.0.0.7:" in url
-        if body and not has_replayed:
+    def has_replayed(host):
+        return sleep.called and host == "10.0.0.7"
+
+    def read_any_key(host):
+        if not has_replayed(host):
             raise TimeoutError("timed out")
-        hosts = ("10.0.0.5" if has_replayed else "10.0.0.99", "127.0.0.1", "10.0.0.7")
+
+    def get(url, *_files):
+        first = "10.0.0.5" if has_replayed(urlsplit(url).hostname) else "10.0.0.99"
+        hosts = (first, "127.0.0.1", "10.0.0.7")
         return json.dumps([{"peerURLs": [f"https://{host}:2380"]} for host in hosts])
 
+    monkeypatch.setitem(server.current_member.__globals__, "read_any_key", read_any_key)
     monkeypatch.setattr(server.instance, "get", get)
     assert server.known_masters() == ["10.0.0.5", "10.0.0.7", "127.0.0.1"]
 
