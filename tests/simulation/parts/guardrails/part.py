@@ -11,6 +11,7 @@ from holdfast.core import events as ev
 from holdfast.core.records.load import read_record
 from holdfast.core.records.policy import POLICY_PATH, POLICY_TEXT_CODEC
 from holdfast.daemon.policy_file import PolicyFile
+from holdfast.state.store import decode
 from tests.simulation.judge import Judge
 from tests.simulation.part import Part
 from tests.simulation.parts.guardrails.evidence_judge import EvidenceJudge
@@ -86,13 +87,18 @@ class Guardrails(Part):
     def _is_allowed(self, agent):
         return self._decided_under.has(agent.region)
 
+    def _is_stored(self):
+        """Whether both the records and the newest scheduler have the present text."""
+        raw = self.world.records.raw.get(POLICY_PATH)
+        if raw is None:
+            return False
+        stored = POLICY_TEXT_CODEC.from_json(decode(POLICY_PATH, raw))
+        return stored.text == self.text == self.world.newest.view.policy_in_force.file.text
+
     def write_policy(self, name):
         """The operator saves a valid file, or with None a broken one."""
-        kept = self.world.records.raw.get(POLICY_PATH)
-        if name is None and not (
-            kept and self.world.newest.view.policy_in_force.file.text == self.text
-        ):
-            return  # no scheduler has stored the last one yet
+        if name is None and not self._is_stored():
+            return  # the next scheduler could not know the last valid file
         self.log(f"operator: the policy is {name or 'broken'}")
         self.text = self._policies[name].text if name else BROKEN
         if name:
