@@ -411,7 +411,9 @@ class _InstanceDiagnosis:
         explanation = view.explanations.get(self._name)
         if explanation is None or not explanation.lacks_only_offer:
             return ""
-        if pod.reservation.agent_id in view.unreachable_agents:
+        # If an offer of the agent was refused, `holdfast explain` has the true reason.
+        was_refused = pod.reservation.hostname in explanation.agents
+        if was_refused or pod.reservation.agent_id in view.unreachable_agents:
             return ""
         may_start_at = max((max(task.since, task.backoff_ends_at) for task in pod.tasks), default=0)
         if view.taken_at - may_start_at < STALLED_SECONDS:

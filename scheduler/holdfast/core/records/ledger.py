@@ -613,8 +613,12 @@ class Ledger(LedgerBase):
         return record.reservation.agent_id
 
     def spec_of(self, pod: Pod) -> PodSpec:
-        """Return the definition with which the instance was launched. It must have tasks."""
-        return self.configs[pod.launched_with].pod(pod.type)
+        """Return the definition with which the instance was launched.
+
+        If its record has no task, that is the target, with which it will be launched. A record can
+        lose its only task at any time, when that task is counted as done.
+        """
+        return self.configs[pod.launched_with if pod.tasks else self.target_id].pod(pod.type)
 
     def config_for(self, pod: Pod | None, may_update: bool) -> str:
         """Return the config id with which an instance should be launched now.

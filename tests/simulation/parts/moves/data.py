@@ -19,8 +19,8 @@ class Content:
 
     `marked` is the file by which the product knows a half copy. `served`: a task of an instance has
     run on it. `read`: a sender has. `named`: an operator wants its instance to return to this data.
-    `foreign`: somebody else's files were on its disk. `guessed`: an operator has named it after a
-    rebuild that could not tell why it was retired.
+    `foreign`: somebody else's files were on its disk. `guessed`: it was chosen after a rebuild
+    that could not tell why no instance used it.
     """
 
     volume: str

@@ -175,12 +175,16 @@ class Rebuilds(Part):
         self.clock.after(10.0, self._confirm)
 
     def _allow_quarantined(self) -> None:
-        """To Mesos, an instance that has left its data looks stopped on a quarantined volume."""
+        """To Mesos, an instance that has left its data looks stopped on a quarantined volume.
+
+        If that is a half copy, only its executor can tell, and refuses it.
+        """
         view = self.world.newest.view
         for each in view.quarantined.values():
             pod = view.pods.get(each.labels.get(POD_LABEL, ""))
             if each.kind == "volume" and pod and not pod.reservation:
-                self.world.moves.data.on(each.id).named = True
+                content = self.world.moves.data.on(each.id)
+                content.named = content.guessed = True
 
     def _rebuilt(self, spec: ServiceSpec, cluster):
         now, choices = START + self.clock.now, Choices((NEIGHBOUR,))

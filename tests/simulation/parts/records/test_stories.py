@@ -2,7 +2,10 @@
 
 import pytest
 
+from holdfast.core.conditions.codes import ConditionCode
+from holdfast.core.conditions.summary import of_service
 from holdfast.core.progress.last_copy import last_copies
+from holdfast.core.records.moves import MovePhase
 from holdfast.core.tasks import tracker
 from holdfast.rebuild import decisions
 from holdfast_executor.contract import stamp
@@ -214,3 +217,19 @@ def test_a_task_that_the_records_lack_does_not_end_a_restore_that_began_after_it
     assert any("receiver" in line and "no record knows it" in line for line in world.trace)
     assert "a server on restored data" in world.seen
     assert not any("its restore count as done" in line for line in world.trace)
+
+
+def test_a_move_outlives_the_only_task_in_the_record_and_the_advice_names_the_newer_volume():
+    """The stamp shows that the record is outdated, so its unfinished `init` is dropped."""
+    faults = (
+        "22.13:copy_records:4796,22.53:wipe:7997,30.77:start_empty:2637,41.19:stop_all:5517,"
+        "51.61:restore_zookeeper:6955,111.90:pod_move:1189"
+    )
+    world = briefly(500921, faults, 500.0, "stamps")
+    view = world.newest.view
+    assert not world.judge.violations
+    assert not view.pods["db-1"].tasks
+    assert view.moves["db-1"].phase is MovePhase.FAILED
+    (stalled,) = (each for each in of_service(view) if each.code is ConditionCode.INSTANCE_STALLED)
+    assert "restart the Mesos agent" not in stalled.text
+    assert "it may have the newest data" in view.explanations["db-1"].agents["host-2"]
