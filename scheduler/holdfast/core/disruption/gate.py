@@ -300,7 +300,7 @@ class Gate:
             why = self.shortage.why_tasks_wait(spec, (task.name for task in spec.tasks))
             return why or why_launch_waits_for_key(ledger, None, spec)
         # A restart launches the same tasks again, as they were defined at their launch.
-        spec = ledger.spec_of(pod) if pod.tasks else ledger.service.pod(pod.type)
+        spec = ledger.spec_of(pod)
         why = self.shortage.why_tasks_wait(spec, (task.name for task in pod.tasks))
         return why or why_launch_waits_for_key(ledger, pod, spec)
 

@@ -168,6 +168,7 @@ class Rebuilds(Part):
         if not any("`holdfast maintenance start`" in line for line in decisions.LOST.values()):
             self.closed |= self.world.newest.ledger.cordons.keys()
         self._allow_quarantined()
+        self._allow_announced_guesses(made.lines)
         self._exchange(made.writes, spec)
         for name in self.world.pod_names():
             if name not in self._used:  # it was added again, and looks like a stopped instance
@@ -185,6 +186,13 @@ class Rebuilds(Part):
             if each.kind == "volume" and pod and not pod.reservation:
                 content = self.world.moves.data.on(each.id)
                 content.named = content.guessed = True
+
+    def _allow_announced_guesses(self, lines) -> None:
+        """A rebuild without evidence names the volume that it takes, and the way to another."""
+        guesses = [line for line in lines if "`holdfast volumes restore`" in line]
+        for volume in (volume for agent in self.world.agents for volume in agent.volumes):
+            if any(volume in line for line in guesses):
+                self.world.moves.data.on(volume).guessed = True
 
     def _rebuilt(self, spec: ServiceSpec, cluster):
         now, choices = START + self.clock.now, Choices((NEIGHBOUR,))
