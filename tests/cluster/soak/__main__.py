@@ -24,7 +24,7 @@ from tests.cluster import invariants
 from tests.cluster.soak.acts import Act, Begun
 from tests.cluster.soak.faults import FAULTS
 from tests.cluster.soak.ground import Ground, Service, SoakFailed, ground
-from tests.cluster.soak.orders import ORDERS
+from tests.cluster.soak.orders import ORDERS, make_room
 from tests.cluster.soak.report import Tally, told
 
 MOST_AT_A_TIME = 4
@@ -136,6 +136,7 @@ def _round(all_: Ground, acts: list[Act], rng: Random, tally: Tally) -> None:
     tally.growth.measure(time.monotonic(), all_.own_processes())
     tally.note([act.name for act in chosen], seconds)
     say(f"     all is well after {seconds:.1f} s")
+    make_room(all_)
 
 
 def _checked(service: Service) -> bool:

@@ -8,6 +8,8 @@ from tests.cluster.soak.acts import Act, Begun, Layer
 from tests.cluster.soak.ground import AGENTS, MEMBERS, Ground, Service
 
 CPUS: Final = (0.3, 0.4, 0.5)
+MOST_RETIRED: Final = 2
+"""A volume of etcd takes up to 132 MB, and the disk of an agent has room for five."""
 
 
 def _instance(ground: Ground, rng: Random) -> tuple[Service, str]:
@@ -62,16 +64,29 @@ def update(ground: Ground, rng: Random) -> Begun:
 def destroy(ground: Ground, rng: Random) -> Begun:
     """One volume that replaced members have left behind; the oldest goes first."""
     del rng
+    left = _retired(ground)
+    return Begun(_destroy(ground, left[0]) if left else "no retired volume is listed")
+
+
+def make_room(ground: Ground) -> None:
+    """Destroy all but the newest retired volumes, which would fill the agents' disks in time."""
+    for volume in _retired(ground)[:-MOST_RETIRED]:
+        ground.say(f"     to make room, destroy {_destroy(ground, volume)}")
+
+
+def _retired(ground: Ground) -> list[dict]:
+    """Return etcd's retired volumes, the oldest first. There are none if no scheduler answers."""
     volumes = ground.etcd.ask("volumes")
     if not isinstance(volumes, list):
-        return Begun("nobody lists the volumes")
-    left = sorted((v for v in volumes if v["state"] == "retired"), key=lambda v: v["since"])
-    if not left:
-        return Begun("nothing is retired")
-    id_ = left[0]["id"]
+        return []
+    return sorted((v for v in volumes if v["state"] == "retired"), key=lambda v: v["since"])
+
+
+def _destroy(ground: Ground, volume: dict) -> str:
+    id_ = volume["id"]
     for scheduler in ground.etcd.schedulers:
         scheduler.volumes.seen.pop(id_, None)
-    return Begun(f"{id_} of {left[0]['pod']}: {ground.etcd.order(f'volumes/{id_}', 'DELETE')}")
+    return f"{id_} of {volume['pod']}: {ground.etcd.order(f'volumes/{id_}', 'DELETE')}"
 
 
 ORDERS: Final = (
