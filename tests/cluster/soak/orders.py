@@ -4,6 +4,7 @@ from functools import partial
 from random import Random
 from typing import Final
 
+from tests.cluster.data_service import volumes_on_disk
 from tests.cluster.soak.acts import Act, Begun, Layer
 from tests.cluster.soak.ground import AGENTS, MEMBERS, Ground, Service
 
@@ -83,10 +84,15 @@ def _retired(ground: Ground) -> list[dict]:
 
 
 def _destroy(ground: Ground, volume: dict) -> str:
+    """Destroy the volume, or forget it if a fault has wiped the disk that had it."""
     id_ = volume["id"]
     for scheduler in ground.etcd.schedulers:
         scheduler.volumes.seen.pop(id_, None)
-    return f"{id_} of {volume['pod']}: {ground.etcd.order(f'volumes/{id_}', 'DELETE')}"
+    if id_ in volumes_on_disk(ground.cluster, ground.etcd.name):
+        said = ground.etcd.order(f"volumes/{id_}", "DELETE")
+    else:
+        said = f"forgetting it is {ground.etcd.order(f'retired/{id_}/forget')}"
+    return f"{id_} of {volume['pod']}: {said}"
 
 
 ORDERS: Final = (
