@@ -96,11 +96,14 @@ class Judge:
     def target(self, spec: ServiceSpec) -> None:
         """The operator wants this service from now on; instances beyond its counts may go."""
         self._configs[config_id(spec)] = spec
+        self._let_surplus_go(spec)
+        self._target = self.recovery.target = self.disruptions.target = spec
+        self.placement.target = self.losses.target = self.restores.target = spec
+
+    def _let_surplus_go(self, spec: ServiceSpec) -> None:
         wanted = {f"{pod.type}-{index}" for pod, index in spec.instances()}
         for pod in self._owned.keys() - wanted:
             self.replaced[pod] = self._clock.now
-        self._target = self.recovery.target = self.disruptions.target = spec
-        self.placement.target = self.losses.target = self.restores.target = spec
 
     def _away_since(self, agent_id: str) -> float | None:
         left = (agent.away_since(agent_id) for agent in self.agents)
@@ -118,6 +121,10 @@ class Judge:
                     self.plans.pods.pop(name := path.removeprefix("pods/"), None)
                     self.plans.pods.update({name: pod_from_json(data)} if data else {})
             return
+        for path, data in writes:
+            # Its definition was the target, even if a second update follows in this commit.
+            if path.startswith("revisions/") and data and data["config"] in self._configs:
+                self._let_surplus_go(self._configs[data["config"]])
         self.recovery.stored(writes)
         self.losses.stored(writes)
         self.placement.stored(writes)
