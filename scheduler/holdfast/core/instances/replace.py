@@ -145,6 +145,8 @@ def replace_pod(
 
     # The warnings compare the new volumes with the present ones, so they come before any change.
     warnings = new_volumes.warnings_suffix(ledger, name)
+    is_by_operator = reason.code is CauseCode.OPERATOR_REPLACE
+    set_aside = _set_found_volumes_aside(ledger, name, reason) if is_by_operator else ""
     # The retired volumes get a note if other instances have a copy of their data right now.
     reason = with_peer_copy_mark(ledger, pod, reason)
     # During an adoption from dcos-commons or Marathon, this settles who keeps the retired volumes.
@@ -156,10 +158,29 @@ def replace_pod(
     ledger.put_pod(_empty_successor(ledger, pod), retire_reason=reason)
 
     if not pod.volume_ids:
-        return f"{name} is being replaced"
+        return f"{name} is being replaced{set_aside}"
     text = f"{name} is being replaced and starts with an EMPTY volume. "
     text += describe_kept_volumes(ledger, pod, reason)
-    return text + describe_data_before_last_move(ledger, name) + warnings
+    return text + describe_data_before_last_move(ledger, name) + set_aside + warnings
+
+
+def _set_found_volumes_aside(ledger: Ledger, name: str, reason: Cause) -> str:
+    """Retire the instance's found volumes, on which it would otherwise start instead of empty.
+
+    A replicated volume is *found* if its storage shows a use that the records lacked. Return a
+    sentence to append to the message, or "" if there is no such volume.
+    """
+    ids = []
+    for volume in ledger.replicated.of_pod(name):
+        if volume.left is not None and volume.is_found and not volume.foreign:
+            ledger.replicated.put(replace(volume, left=replace(volume.left, reason=reason)))
+            ids.append(volume.id)
+    if not ids:
+        return ""
+    return (
+        f". Its storage also has {', '.join(ids)}, which the records lacked and which may have"
+        f" newer data. That is kept, and `holdfast volumes restore {ids[0]}` continues with it"
+    )
 
 
 def _empty_successor(ledger: Ledger, pod: Pod) -> Pod:

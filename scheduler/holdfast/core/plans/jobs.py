@@ -418,13 +418,17 @@ def why_definition_unconfirmed(ledger: Ledger, pod: Pod | None) -> str | None:
 
     `--rebuild` recreates lost records from Mesos and from a given svc.yml. If the instance ran with
     another definition, that svc.yml may be older than its data. So an operator must confirm the
-    file by resuming the deploy plan.
+    file by resuming the deploy plan. An instance that is being restored has run no server yet, so
+    the other instances of its type tell whether the file is in doubt.
     """
     overrides = ledger.plan_overrides.get(DEPLOY)
-    is_paused = overrides is not None and overrides.interrupted
-    return (
-        UNCONFIRMED_DEFINITION_MESSAGE if is_paused and _has_lost_definition(ledger, pod) else None
-    )
+    if pod is None or overrides is None or not overrides.interrupted:
+        return None
+    witnesses = [pod]
+    if pod.restore_source is not None:
+        witnesses = [each for each in ledger.pods.values() if each.type == pod.type]
+    is_in_doubt = any(_has_lost_definition(ledger, each) for each in witnesses)
+    return UNCONFIRMED_DEFINITION_MESSAGE if is_in_doubt else None
 
 
 def _may_replace_lost_definition(ledger: Ledger, pod: Pod | None) -> bool:

@@ -4,7 +4,9 @@ import pytest
 
 from holdfast.core.conditions.codes import ConditionCode
 from holdfast.core.conditions.summary import of_service
+from holdfast.core.instances import replace
 from holdfast.core.progress.last_copy import last_copies
+from holdfast.core.records.lost_definition import UNCONFIRMED_DEFINITION_MESSAGE
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.tasks import tracker
 from holdfast.rebuild import decisions
@@ -233,3 +235,26 @@ def test_a_move_outlives_the_only_task_in_the_record_and_the_advice_names_the_ne
     (stalled,) = (each for each in of_service(view) if each.code is ConditionCode.INSTANCE_STALLED)
     assert "restart the Mesos agent" not in stalled.text
     assert "it may have the newest data" in view.explanations["db-1"].agents["host-2"]
+
+
+def test_a_replacement_starts_empty_and_names_the_volume_that_was_found_in_the_storage(monkeypatch):
+    faults = "72.78:convert:6092,160.87:go_back:6279,180.20:rebuild:6848,221.66:start_empty:3762"
+    world = briefly(502197, faults, 30.0, "records")
+    before, _, after = "\n".join(world.trace).partition("operator: pod replace db-0")
+    assert not world.judge.violations
+    assert "volume 0056 of db-0 had no record" in before
+    assert "`holdfast volumes restore 0056` continues with it" in after
+    assert "mounts 0056" not in after
+    assert world.newest.view.pods["db-0"].has_live_tasks
+    monkeypatch.setattr(replace, "_set_found_volumes_aside", lambda *_: "")
+    assert briefly(502197, faults, 30.0, "records").judge.violations[0].startswith("WRITES")
+
+
+def test_a_restored_instance_waits_until_the_file_of_a_rebuild_is_confirmed():
+    earlier = "71.88:restore_backup:1389,102.60:end_tasks:3001,123.39:go_back:5802"
+    faults = f"{earlier},239.62:restore_backup:6702,244.81:rebuild:6061,258.38:rebuild_wrongly:9015"
+    world = briefly(501995, faults, 30.0, "records")
+    view = world.newest.view
+    assert not world.judge.violations
+    assert "db-0 was restored" in "\n".join(world.trace).rpartition("the records are rebuilt")[2]
+    assert view.explanations["db-0"].reason == UNCONFIRMED_DEFINITION_MESSAGE
