@@ -83,8 +83,16 @@ def set_weight(ceph: Cluster, id_: int, weight: float) -> None:
 
 
 def is_spare(ceph: Cluster, id_: int) -> bool:
-    """Return whether Ceph confirms that no data needs the OSD."""
-    return id_ in ceph.manager("osd safe-to-destroy", ids=[str(id_)])["safe_to_destroy"]
+    """Return whether Ceph confirms that no data needs the OSD.
+
+    The manager ignores what an OSD that is `out` stores (ClusterState.cc, `ingest_pgstats`). So it
+    calls a running one safe to destroy while its successors are still being filled.
+    """
+    if id_ not in ceph.manager("osd safe-to-destroy", ids=[str(id_)])["safe_to_destroy"]:
+        return False
+    told = ceph.manager("pg stat")
+    states = (each["name"].split("+") for each in told["pg_summary"]["num_pg_by_state"])
+    return told["pg_ready"] and all("active" in state and "clean" in state for state in states)
 
 
 def purge_former(ceph: Cluster) -> None:

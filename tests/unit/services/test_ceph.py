@@ -92,8 +92,24 @@ def with_osds(current: str, former: list[str], spare: list[int], **state: int) -
             "osd dump": {"osds": osds},
             "osd tree": tree("abb"),
             "osd safe-to-destroy": {"safe_to_destroy": spare},
+            "pg stat": group_states("active+clean"),
         }
     )
+
+
+def group_states(*states: str) -> dict[str, Any]:
+    counts = [{"name": state, "num": 1} for state in states]
+    return {"pg_ready": True, "pg_summary": {"num_pg_by_state": counts, "num_pgs": len(states)}}
+
+
+@pytest.mark.parametrize(
+    ("state", "is_spare"),
+    [("active+clean+scrubbing", True), ("active+recovering+undersized+degraded+remapped", False)],
+)
+def test_a_drained_osd_is_needed_until_all_groups_are_clean(osd, state, is_spare):
+    ceph = with_osds("old", [], [1], up=1)
+    ceph.answers["pg stat"] = group_states("active+clean", state)
+    assert osd.ceph_roster.is_spare(ceph, 1) == is_spare
 
 
 def quorum(voting: str, members: str = "012") -> dict[str, Any]:
