@@ -113,6 +113,14 @@ class Kill:
 
 
 @dataclass(frozen=True, slots=True)
+class ShutDownExecutor:
+    """The call SHUTDOWN, which ends an executor with all its tasks."""
+
+    agent_id: str
+    executor_id: str
+
+
+@dataclass(frozen=True, slots=True)
 class TellExecutor:
     """The call MESSAGE, with an instruction for a drill: a failure that is caused on purpose.
 
@@ -434,6 +442,7 @@ SelfContainedCall = (
     | Suppress
     | Revive
     | Kill
+    | ShutDownExecutor
     | TellExecutor
     | Reconcile
     | Teardown
@@ -451,6 +460,7 @@ CALL_TYPES = (
     Suppress,
     Revive,
     Kill,
+    ShutDownExecutor,
     TellExecutor,
     Reconcile,
     Teardown,

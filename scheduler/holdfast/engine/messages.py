@@ -28,6 +28,8 @@ def message_of(effect: ef.SelfContainedCall | ef.Ack) -> dict[str, Any]:
             return calls.revive(roles)
         case ef.Kill(task_id, agent_id):
             return calls.kill(task_id, agent_id)
+        case ef.ShutDownExecutor(agent_id, executor_id):
+            return calls.shutdown(agent_id, executor_id)
         case ef.TellExecutor(agent_id, executor_id, drill_instruction):
             return calls.message(agent_id, executor_id, encode_order(drill_instruction))
         case ef.Teardown():

@@ -30,6 +30,7 @@ from holdfast.core.core import Core
 from holdfast.core.drills.runner import DrillRunner
 from holdfast.core.framework.config import Framework, framework_of
 from holdfast.core.framework.cores import CoreRunner
+from holdfast.core.framework.disowned_tasks import DisownedTasks
 from holdfast.core.framework.hosting import ServiceHosting
 from holdfast.core.framework.implicit_reconciliation import (
     IMPLICIT_RECONCILE,
@@ -136,6 +137,8 @@ class FrameworkScheduler:
         """Declines the offers of failed calls that no service is responsible for."""
         self._strays = StrayTasks(stored)
         """Handles the tasks that belong to no service."""
+        self._disowned = DisownedTasks()
+        """Ends the tasks that run although the master does not know them."""
         self._registration = FrameworkRegistration()
         """Decides when UPDATE_FRAMEWORK is sent."""
         self._echo = Echo()
@@ -389,6 +392,7 @@ class FrameworkScheduler:
             case ev.EchoWanted():
                 self._echo.request_echo(now)
             case ev.StatusReceived(status):
+                self._outbox.effects.extend(self._disowned.on_status_update(status))
                 owner = self._services.owner_of(status.task_id)
                 if owner is None:
                     self._on_stray_status(status, now)
