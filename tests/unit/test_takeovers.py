@@ -296,3 +296,23 @@ def test_a_waiting_notification_is_sent_and_its_incident_is_not_opened_again(cap
     assert [(each.title, each.status) for each in sent] == [
         ("db-0 of sim needs an operator", "firing")
     ]
+
+
+@of("hostname")
+def test_the_next_launch_has_the_host_name_of_its_instance(capture):
+    assert last_launch(capture).hostname == "queue-1"
+
+
+@of("hand-over")
+def test_an_instance_that_was_leaving_stays_on_its_volume(capture):
+    before, after = views(capture)
+    assert (before.service.pod("db").count, after.service.pod("db").count) == (1, 2)
+    assert volume_of(after.pods["db-1"]) == volume_of(before.pods["db-1"])
+
+
+@of("set-back")
+def test_an_instance_with_an_older_copy_of_its_data_stays_down(capture):
+    before, after = views(capture)
+    assert before.pods["db-1"].wrong_volumes
+    assert after.pods["db-1"].wrong_volumes
+    assert not after.pods["db-1"].task("node").running

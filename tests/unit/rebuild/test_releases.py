@@ -8,6 +8,7 @@ import pytest
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.load import open_services
 from holdfast.core.records.framework_ids import FRAMEWORK_IDS_CODEC, FRAMEWORK_PATH
+from holdfast.core.records.stamps import StampRecord
 from holdfast.daemon.service_folders import read_services
 from holdfast.rebuild.choices import CannotRebuild, Choices
 from holdfast.rebuild.cluster import parse_cluster
@@ -60,7 +61,9 @@ def test_the_records_have_the_same_volumes_and_tasks(capture, tmp_path):
         for pod in before.pods.values():
             now = ledger.pods[pod.name]
             assert now.reservation.resource_id == pod.reservation.resource_id
-            assert now.reservation.volumes == pod.reservation.volumes
+            # A rebuild expects no stamp, and takes the ones that the executors report.
+            volumes = (replace(each, stamp=StampRecord()) for each in pod.reservation.volumes)
+            assert now.reservation.volumes == tuple(volumes)
             assert now.reservation.ports == pod.reservation.ports
             assert {t.id for t in now.tasks if t.live} == {t.id for t in pod.tasks if t.live}
             assert now.executor_id == (pod.executor_id if pod.has_live_tasks else None)
