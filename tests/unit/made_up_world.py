@@ -152,7 +152,7 @@ def where_all_is_well(folder: Path) -> Iterator[World]:
         "/v1/definitions/target": {"name": "db", "pods": [pod]},
         "/v1/orphans": {"items": [held("r1"), held("r2")]},
         "/v1/quarantine": [],
-        "/v1/volumes": [{"id": VOLUME}],
+        "/v1/volumes": [{"id": VOLUME, "state": "in-use"}],
         "/v1/uninstall": {"state": "none"},
         "/v1/events?kind=command&limit=500": {"events": []},
         "/v1/instances": {"pods": [{"name": "node", "instances": running}]},
