@@ -32,7 +32,7 @@ setup(
     description="Runs stateful services on Apache Mesos and DC/OS, next to their data",
     long_description=(ROOT / "README.md").read_text(),
     long_description_content_type="text/markdown",
-    python_requires=">=3.11",
+    python_requires=">=3.14",
     packages=[
         name
         for top, folder in SOURCES.items()

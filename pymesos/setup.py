@@ -9,6 +9,6 @@ setup(
     name="holdfast-pymesos",
     version="1.0",
     description="Frameworks written for pymesos, on Holdfast's connection to Mesos",
-    python_requires=">=3.11",
+    python_requires=">=3.14",
     packages=["pymesos"],
 )

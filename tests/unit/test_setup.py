@@ -29,13 +29,14 @@ def test_only_the_servers_that_were_enabled_before_stay_enabled(tmp_path: Path, 
         (etc / link).parent.mkdir(parents=True)
         (etc / link).symlink_to("own")
     # Without a Python, ./setup ends after the Debian packages.
-    absent = ("dpkg-query", "python3", "python3.11", "python3.12", "python3.13")
+    absent = ("dpkg-query", "python3", "python3.14")
     scripts = {"apt-get": INSTALL + end, "id": "echo 0"} | dict.fromkeys(absent, "exit 1")
     programs.mkdir()
     for name, script in scripts.items():
         (programs / name).write_text(f"#!/bin/sh\n{script}\n")
         (programs / name).chmod(0o755)
 
+    shutil.copy(SETUP.with_name(".python-version"), tmp_path)
     done = subprocess.run(
         [shutil.copy(SETUP, tmp_path), "--package"],
         env={"PATH": f"{programs}:{os.defpath}", "DPKG_ROOT": str(tmp_path)},
