@@ -73,7 +73,6 @@ setup(
         "sseclient-py",
         "starlette",
         "structlog",
-        "typing_extensions",
         "tzdata",  # the schedule of drills, on a machine without time zones
         "urllib3",
         "uvicorn",

@@ -57,7 +57,7 @@ def ratios(here: Sequence[Report], there: Sequence[Report], commit: str) -> str:
         own = [row.value for row in rows]
         other = [_in_unit(row, rows[0].unit) for row in theirs[label]]
         both = (replace(rows[0], value=median(values)).measured for values in (own, other))
-        each = ", ".join(map(_ratio, own, other))
+        each = ", ".join(map(_ratio, own, other, strict=False))
         lines.append((label, *both, _ratio(median(own), median(other)), each))
     if not lines:
         raise Failed(f"{commit} cannot be compared: its benchmark has none of these rows")

@@ -47,7 +47,7 @@ def run(
     return child.returncode
 
 
-def _ends(child: "subprocess.Popen[bytes]", seconds: float) -> bool:
+def _ends(child: subprocess.Popen[bytes], seconds: float) -> bool:
     """Wait for the child. Reap orphans meanwhile: others wait until those are gone."""
     deadline = time.monotonic() + seconds
     while child.poll() is None:

@@ -73,7 +73,7 @@ class Report:
             raise ValueError(f"several rows have the same name and size: {sorted(repeated)}")
 
     @classmethod
-    def from_json(cls, found: Mapping[str, Any]) -> "Report":
+    def from_json(cls, found: Mapping[str, Any]) -> Report:
         return cls(found["about"], [Row(**row) for row in found["rows"]])
 
     def text(self) -> str:

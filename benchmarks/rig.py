@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import psutil
 from kazoo.client import KazooClient
@@ -36,8 +36,6 @@ DEADLINE_SECONDS = 120.0
 POLL_SECONDS = 0.02
 REVIVE_SECONDS = 5
 """The scheduler asks for offers only so often. Quicker restarts would measure that wait."""
-
-T = TypeVar("T")
 
 
 def record_node(pod: str) -> str:
@@ -124,7 +122,7 @@ def task_of(cluster: Cluster, pod: str) -> psutil.Process:
                 and process.environ().get("FRAMEWORK_NAME") == "bench"
                 and process.environ().get("POD_INSTANCE") == pod
             )
-        except (psutil.NoSuchProcess, psutil.ZombieProcess):
+        except psutil.NoSuchProcess, psutil.ZombieProcess:
             return False
 
     (process,) = filter(is_task, psutil.process_iter())
@@ -155,7 +153,7 @@ def tail(log: Path) -> str:
     return "\n".join(log.read_text(errors="replace").splitlines()[-20:])
 
 
-def wait(found: Callable[[], T | None], what: str, alive: Callable[[], None]) -> T:
+def wait[T](found: Callable[[], T | None], what: str, alive: Callable[[], None]) -> T:
     """The first truthy result of `found`. Raises Failed when there is none, or `alive` does."""
     deadline = time.monotonic() + DEADLINE_SECONDS
     while not (result := found()):

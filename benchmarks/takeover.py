@@ -56,7 +56,7 @@ class Candidates:
         self._number = 0
 
     @contextmanager
-    def next(self, machine: int) -> Iterator["Candidate"]:
+    def next(self, machine: int) -> Iterator[Candidate]:
         """Those of one `machine` see each other's lock files."""
         address = self._cluster.zookeeper_address
         here = self._folder / f"scheduler-{self._number}"

@@ -2,16 +2,13 @@
 
 from collections.abc import Callable, Sequence
 from statistics import median
-from typing import TypeVar
 
 import click
 
 from benchmarks.report import Row, shown
 
-T = TypeVar("T")
 
-
-def in_turns(sides: Sequence[Callable[[], T]], turns: int) -> list[list[T]]:
+def in_turns[T](sides: Sequence[Callable[[], T]], turns: int) -> list[list[T]]:
     """Return the results of each side. Their order is reversed in every other turn."""
     found: list[list[T]] = [[] for _ in sides]
     for turn in range(turns):

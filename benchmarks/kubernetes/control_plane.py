@@ -124,7 +124,7 @@ class ControlPlane:
             return self._certificate.exists() and all(
                 self.session.get(self._url + path, timeout=10).ok for path in paths
             )
-        except (requests.ConnectionError, requests.Timeout):
+        except requests.ConnectionError, requests.Timeout:
             return False
 
     def get(self, path: str) -> Any:

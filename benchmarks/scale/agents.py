@@ -25,7 +25,7 @@ class Task:
     """
 
     id: str
-    agent: "Agent"
+    agent: Agent
     executor_id: str
     uses: list[tuple[Key, float]]
     state: str = "TASK_STAGING"

@@ -82,7 +82,7 @@ def completions(noun: str, words: Sequence[str], environment: Mapping[str, str])
     try:
         known = dcos_cluster.settings(environment, noun, _service_variable(noun))
         api = connection(default_name(noun, known), known)
-    except (Failure, click.UsageError):  # TAB is no place for messages
+    except Failure, click.UsageError:  # TAB is no place for messages
         return []
     shell = ShellComplete(command(noun, environment), {"obj": api}, f"dcos {noun}", COMPLETE)
     found = shell.get_completions(rest, words[-1] if words else "")
@@ -186,7 +186,7 @@ class _Attached(AnyRelease):
         try:
             with open_session(url, self._access) as session:
                 summary = session.get(url, timeout=CONNECT_SECONDS).json()
-        except (requests.RequestException, ValueError):
+        except requests.RequestException, ValueError:
             return []  # only a suggestion beside an error that is reported anyway
         frameworks = summary.get("frameworks", ()) if isinstance(summary, dict) else ()
         return [str(one["name"]).strip("/") for one in frameworks if one["active"]]

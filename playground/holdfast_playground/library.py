@@ -125,7 +125,7 @@ def is_intact(target: Path) -> bool:
         noted = json.loads(record.read_text())
         # Compare the size first, which is faster than reading 120 MB.
         return bool(target.stat().st_size == noted["size"] and _sha256(target) == noted["sha256"])
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return False
 
 

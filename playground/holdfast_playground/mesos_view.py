@@ -50,7 +50,7 @@ def _redirect(ip: str, trust: Trust) -> str | None:
         response = connection.getresponse()
         response.read()
         location = response.getheader("Location")
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return None
     finally:
         connection.close()
@@ -67,7 +67,7 @@ def registered_agents(leader: str, trust: Trust = None) -> tuple[RegisteredAgent
         connection.request("GET", "/master/slaves")
         response = connection.getresponse()
         body = response.read()
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return ()
     finally:
         connection.close()

@@ -4,9 +4,11 @@ The kernel can reuse a process id. Together with the start time from /proc/PID/s
 since boot; proc(5), field 22) and the boot's id it identifies one process for ever.
 """
 
+import ctypes
 import errno
 import os
 import signal
+import subprocess
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -18,6 +20,10 @@ POLL_SECONDS: Final = 0.02
 EXEC_SECONDS: Final = 1.0
 # Waits for a line on its stdin, then becomes the program. Its start time does not change.
 GATE: Final = 'read -r go && exec "$@" </dev/null'
+# A Python that was built for an old kernel, as conda-forge's is, has no functions for these calls.
+PIDFD_SEND_SIGNAL: Final = 424
+PIDFD_OPEN: Final = 434
+_LIBC: Final = ctypes.CDLL(None, use_errno=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,10 +117,18 @@ def is_alive(record: ProcessRecord) -> bool:
     return state_of(record) is not None
 
 
+def _system_call(number: int, *arguments: int) -> int:
+    """Return the result of a system call, or raise OSError."""
+    result: int = _LIBC.syscall(*map(ctypes.c_long, (number, *arguments)))
+    if result < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return result
+
+
 def send(record: ProcessRecord, number: signal.Signals) -> bool:
     """Send a signal to exactly that process; return False if it has ended."""
     try:
-        handle = os.pidfd_open(record.pid)
+        handle = _system_call(PIDFD_OPEN, record.pid, 0)
     except OSError as error:
         if error.errno in (errno.ESRCH, errno.EINVAL):
             return False
@@ -123,7 +137,7 @@ def send(record: ProcessRecord, number: signal.Signals) -> bool:
         # Checked while holding the handle: from here on the id cannot be reused.
         if not is_alive(record):
             return False
-        signal.pidfd_send_signal(handle, number)
+        _system_call(PIDFD_SEND_SIGNAL, handle, number, 0, 0)
     except ProcessLookupError:
         return False
     finally:
@@ -178,23 +192,22 @@ def spawn(
     try:
         output = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o644)
         try:
-            pid = os.posix_spawn(
-                "/bin/sh",
+            child = subprocess.Popen(
                 ["sh", "-c", GATE, "sh", *arguments],
-                dict(environment),
-                file_actions=[
-                    (os.POSIX_SPAWN_DUP2, reader, 0),
-                    (os.POSIX_SPAWN_DUP2, output, 1),
-                    (os.POSIX_SPAWN_DUP2, output, 2),
-                ],
-                setsid=True,
+                executable="/bin/sh",
+                env=environment,
+                stdin=reader,
+                stdout=output,
+                stderr=output,
+                start_new_session=True,
             )
         finally:
             os.close(output)
             os.close(reader)
-        record = record_of(pid)
+        child.returncode = 0  # It outlives this object, so `reap` waits for it instead.
+        record = record_of(child.pid)
         if record is None:
-            raise ProcessLookupError(f"process {pid} ended before it was started")
+            raise ProcessLookupError(f"process {child.pid} ended before it was started")
         note(record)
         os.write(writer, b"go\n")
     finally:

@@ -18,7 +18,7 @@ class _Handler(BaseHTTPRequestHandler):
         try:
             size = int(self.headers.get("Content-Length", ""))
             message = json.loads(self.rfile.read(size) if 0 < size <= MOST_BYTES else b"")
-        except (RecursionError, ValueError):
+        except RecursionError, ValueError:
             self.send_error(HTTPStatus.BAD_REQUEST, "expected JSON")
             return
         print(json.dumps(message), flush=True)

@@ -115,7 +115,7 @@ def holds_block(directory: Path, block: Block) -> bool:
     """Return True if the cluster in `directory` uses that block."""
     try:
         state = read_state(directory)
-    except (PlaygroundError, OSError):
+    except PlaygroundError, OSError:
         # The state is unreadable, so its processes may run: do not take its addresses.
         return True
     return state is not None and state.block == block

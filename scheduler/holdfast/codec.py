@@ -5,7 +5,7 @@ The names of the fields are the stored keys: to rename a field, give it the key 
 
 from collections.abc import Collection, Iterator, Mapping
 from functools import cached_property
-from typing import Annotated, Any, Generic, TypeVar
+from typing import Annotated, Any, TypeVar
 
 from pydantic import Field, PlainSerializer, TypeAdapter, ValidationError
 
@@ -21,7 +21,7 @@ OMIT_NONE = Field(exclude_if=lambda value: value is None)
 """The same where False or 0 is a value."""
 
 
-class Codec(Generic[T]):
+class Codec[T]:
     """The record of one class. A reader requires each key that is written, also if its field has a
     default, except the `optional` ones, which an earlier release did not write."""
 

@@ -1,7 +1,6 @@
 """Sets up Python's garbage collector. No other module of the scheduler touches `gc`."""
 
 import gc
-import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -9,8 +8,6 @@ THRESHOLD = (10_000, 2, 1)
 """A step that launches many tasks creates thousands of objects that need no collector, so young
 objects are examined less often than by default. Old objects are examined about as often as by
 default, because only that frees the former core after an update."""
-
-_pausing = threading.Lock()
 
 
 def settle() -> None:
@@ -25,9 +22,8 @@ def settle() -> None:
 @contextmanager
 def paused() -> Iterator[None]:
     """Let no allocation start a collection inside the block."""
-    with _pausing:
-        gc.disable()
-        try:
-            yield
-        finally:
-            gc.enable()
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.enable()

@@ -16,7 +16,7 @@ from concurrent.futures import Future, wait
 from dataclasses import dataclass
 from functools import lru_cache
 from ipaddress import ip_address
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
 import requests
@@ -25,6 +25,8 @@ from requests.adapters import HTTPAdapter
 from requests.auth import AuthBase
 from requests.utils import get_environ_proxies
 
+from holdfast import private_authorities
+
 CONNECT_SECONDS = 5.0
 """How long a connection may take to come about."""
 
@@ -32,7 +34,6 @@ PIECE_BYTES = 4096
 MOST_BYTES = 1 << 20
 USUAL_PORTS = {"http": 80, "https": 443}
 
-T = TypeVar("T")
 
 Verify = bool | str
 """Whose certificates are accepted: those of whom the machine trusts, of a PEM file, or any."""
@@ -71,7 +72,7 @@ def origin_of(url: str) -> Origin | None:
     """
     try:
         parts = urllib3.util.parse_url(requests.Request("GET", url).prepare().url or "")
-    except (requests.RequestException, ValueError):
+    except requests.RequestException, ValueError:
         return None
     if parts.scheme not in USUAL_PORTS or not parts.host:
         return None
@@ -85,7 +86,7 @@ class Login(AuthBase):
     def __init__(self, url: str, credential: AuthBase | Mapping[str, str]) -> None:
         self._origin, self._credential = origin_of(url), credential
 
-    def at(self, url: str) -> "Login":
+    def at(self, url: str) -> Login:
         """Return the same credential for another origin, such as that of the leading master."""
         return Login(url, self._credential)
 
@@ -112,6 +113,7 @@ def open_session(
     login: Login | None = None,
 ) -> requests.Session:
     """Return a session that asks directly, unless `proxies` are given: see `proxies_for`."""
+    private_authorities.accept()
     session = _Session()
     session.auth = login
     session.trust_env = False
@@ -149,7 +151,7 @@ def trusted() -> Verify:
     return paths.cafile or True
 
 
-def within(seconds: float, exchange: Callable[[], T]) -> T:
+def within[T](seconds: float, exchange: Callable[[], T]) -> T:
     """Return or raise what `exchange` does, in a thread of its own.
 
     Raises requests.ReadTimeout after so many seconds, however the other side drags it out. The

@@ -87,6 +87,7 @@ def _connected(host: str, access: Access, seconds: float) -> socket.socket:
         return plain
     try:
         trust = ssl.create_default_context(cafile=access.authority)
+        trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
         return trust.wrap_socket(plain, server_hostname=host)
     except BaseException:
         plain.close()

@@ -36,9 +36,9 @@ DELETE_RECORDS = (
 
 
 def with_password(address: Address) -> Connection:
-    connection = Connection(
-        *address, ssl.create_default_context(cafile="broker.ca"), ANSWER_SECONDS
-    )
+    trust = ssl.create_default_context(cafile="broker.ca")
+    trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
+    connection = Connection(*address, trust, ANSWER_SECONDS)
     connection.exchange(struct.pack(">hhihh5s", SASL_HANDSHAKE, 1, 1, -1, 5, b"PLAIN"))
     connection.ask("SaslAuthenticate", login=os.fsencode(f"\0kafka\0{os.environ['PASSWORD']}"))
     return connection

@@ -220,7 +220,9 @@ def wake_patroni() -> None:
     url = f"https://{HOST}:{os.environ['PATRONI_PORT']}/config"
     order = Request(url, b'{"holdfast_nothing": null}', {"Authorization": f"Basic {login}"})
     order.method = "PATCH"
-    trusting = HTTPSHandler(context=ssl.create_default_context(cafile="member.ca"))
+    trust = ssl.create_default_context(cafile="member.ca")
+    trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
+    trusting = HTTPSHandler(context=trust)
     build_opener(ProxyHandler({}), trusting).open(order, timeout=SECONDS).close()
 
 

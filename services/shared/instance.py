@@ -101,9 +101,12 @@ def get(
 
     `authority` is the file that https trusts, `certificate` the files of this client's own.
     """
-    trust = ssl.create_default_context(cafile=authority) if authority else None
-    if trust and certificate:
-        trust.load_cert_chain(*certificate)
+    trust = None
+    if authority:
+        trust = ssl.create_default_context(cafile=authority)
+        trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
+        if certificate:
+            trust.load_cert_chain(*certificate)
     opener = urllib.request.build_opener(
         urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust)
     )

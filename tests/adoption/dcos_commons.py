@@ -167,7 +167,7 @@ class DcosCommons(OldFramework):
 
         numbers = self.free_ports(offer, self.ports.values())
         own = [reserved(operations.ports([number])) for number in numbers]
-        own += map(reserved, map(operations.scalar, ("cpus", "mem"), self.amounts))
+        own += map(reserved, map(operations.scalar, ("cpus", "mem"), self.amounts, strict=False))
         of_executor = [reserved(operations.scalar(*each)) for each in EXECUTOR.items()]
         disk = reserved(disk)
         volume = operations.volume(

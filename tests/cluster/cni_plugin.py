@@ -22,6 +22,7 @@ from typing import Any
 
 CLONE_NEWNET = 0x40000000
 PREFIX = "10.213.7"
+PIDFD_OPEN = 434  # conda-forge's Python has no function for it
 
 
 def run(*command: str) -> None:
@@ -89,7 +90,8 @@ def give(interface: str, namespace: str) -> None:
 
 def relay(mappings: list[dict[str, Any]], inside: str, alive: Path) -> None:
     """Forward the ports in a new process."""
-    agent = os.pidfd_open(os.getppid())
+    agent = ctypes.CDLL(None).syscall(PIDFD_OPEN, os.getppid(), 0)
+    assert agent >= 0
     variables = Path(f"/proc/{os.getppid()}/environ").read_text().split("\0")
     ip = dict(each.split("=", 1) for each in variables if each)["LIBPROCESS_IP"]
     servers = {

@@ -143,7 +143,7 @@ def look(service: Service, volumes: Volumes) -> list[str]:
         framework = service.get("state/frameworkId")
         if isinstance(framework, list):
             return found + list(_asked(service, volumes, framework[0]))
-    except (requests.RequestException, ValueError):
+    except requests.RequestException, ValueError:
         pass  # it does not answer, or not any more: its session may just have ended
     # So it does, if it stands by, is not subscribed yet or any more, or keeps us out.
     return found
@@ -305,7 +305,7 @@ def _master(
     """A part of what the leading master says; nothing while it says nothing, or not to us."""
     try:
         answer = requests.get(f"{cluster.leader()}/{path}", timeout=10)
-    except (PlaygroundError, requests.RequestException):
+    except PlaygroundError, requests.RequestException:
         return []
     return part(answer.json()) if answer.ok else []
 
@@ -313,6 +313,6 @@ def _master(
 def _operator(cluster: Cluster, call: str) -> dict[str, Any] | None:
     try:
         answer = requests.post(f"{cluster.leader()}/api/v1", json={"type": call}, timeout=10)
-    except (PlaygroundError, requests.RequestException):
+    except PlaygroundError, requests.RequestException:
         return None
     return dict(answer.json()) if answer.ok else None

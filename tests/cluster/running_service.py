@@ -130,7 +130,7 @@ class Scheduler:
             if value is not None:
                 self._environment[name] = value
 
-    def start(self) -> "Scheduler":
+    def start(self) -> Scheduler:
         """Another process, once the one before has ended: two would have one address."""
         assert self._process is None or self.has_ended, f"process {self._process.pid} runs"
         arguments = [
@@ -217,7 +217,7 @@ class Scheduler:
     def answers(self) -> bool:
         try:
             return bool(self.get("state/frameworkId"))
-        except (requests.ConnectionError, requests.Timeout):
+        except requests.ConnectionError, requests.Timeout:
             return False
 
     def is_subscribed(self) -> bool:

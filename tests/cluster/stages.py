@@ -71,7 +71,7 @@ class Trial:
             self.scheduler.start()
         try:
             return self.scheduler.is_well()
-        except (AssertionError, requests.RequestException):
+        except AssertionError, requests.RequestException:
             return False  # it is ending, which the next look tells
 
     def place(self) -> Place:
@@ -119,7 +119,7 @@ class Trial:
     def _order(self) -> None:
         try:
             self.scheduler.post("pod/node-0/replace?force=true")
-        except (requests.RequestException, AssertionError):
+        except requests.RequestException, AssertionError:
             # It lost its connection to the one who ordered, or said that it is ending.
             wait_until("it died of the order", lambda: self.scheduler.has_ended)
 

@@ -159,7 +159,7 @@ def sql(service, name, statement):
     def ask():
         try:
             port = lock.read_text().splitlines()[3]
-        except (OSError, IndexError):  # it is locked, or the server starts
+        except OSError, IndexError:  # it is locked, or the server starts
             return None
         address = ["-h", agent_of(service, name).ip, "-p", port, "-U", "postgres"]
         command = [POSTGRES[-1] / "psql", *address, "-XAt", "-v", "ON_ERROR_STOP=1"]

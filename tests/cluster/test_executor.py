@@ -7,7 +7,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import urlsplit
 
 import pytest
@@ -18,12 +18,11 @@ from holdfast_playground.cluster import Cluster, ClusterSpec, running
 from tests.executor_archive import build, digest
 
 Message = dict[str, Any]
-T = TypeVar("T")
 ROLE = "executor-test"
 GRACE = {"grace_period": {"nanoseconds": 5_000_000_000}}
 
 
-def eventually(probe: Callable[[], T], what: str, timeout: float = 60.0) -> T:
+def eventually[T](probe: Callable[[], T], what: str, timeout: float = 60.0) -> T:
     """The first true value of `probe`, within `timeout` seconds."""
     deadline = time.monotonic() + timeout
     while not (value := probe()):
@@ -87,7 +86,7 @@ class Framework:
                         return
                     digits += byte
                 self._on_event(json.loads(self._stream.read(int(digits))))
-        except (OSError, http.client.HTTPException, ValueError, AttributeError):
+        except OSError, http.client.HTTPException, ValueError, AttributeError:
             return  # the connection was closed by `close`
 
     def _on_event(self, event: Message) -> None:

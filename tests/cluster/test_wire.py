@@ -36,11 +36,11 @@ class Framework:
             lambda: info, detector_for(address), self.heard, **options
         )
 
-    def start(self) -> "Framework":
+    def start(self) -> Framework:
         self.connection.start()
         return self
 
-    def subscribed(self, times: int = 1) -> "Framework":
+    def subscribed(self, times: int = 1) -> Framework:
         until(lambda: len(self.heard.of("subscribed")) >= times, SECONDS)
         return self
 

@@ -75,9 +75,8 @@ def test_nothing_of_this_machine_is_inside(built: Built) -> None:
     assert owners == {(0, 0, 0)}
 
 
-@pytest.mark.parametrize("version", artifacts.PYTHONS)
-def test_the_scheduler_starts_with_each_python(built: Built, tmp_path: Path, version: str) -> None:
-    interpreter = python(version) or str(makers.conda(f"python={version}") / "bin/python")
+def test_the_scheduler_starts_with_the_python_of_the_machine(built: Built, tmp_path: Path) -> None:
+    interpreter = os.path.realpath(sys.executable)
     program = str(built[1]["scheduler"].path)
     done = run([interpreter, "-I", program, "--help"], tmp_path)
     assert (done.returncode, done.stderr) == (0, "")
@@ -115,7 +114,7 @@ def test_another_python_is_refused_by_name(built: Built, tmp_path: Path) -> None
 
 def test_the_services_are_whole(built: Built, tmp_path: Path) -> None:
     with tarfile.open(built[1]["services"].path) as archive:
-        archive.extractall(tmp_path)  # Debian 12 has a Python whose tarfile knows no filters
+        archive.extractall(tmp_path)
     assert not list(tmp_path.rglob("__pycache__"))
     for file in collecting.files("**/*", SERVICES):
         if file.is_file() and "__pycache__" not in file.parts:
@@ -138,7 +137,7 @@ def unpack(plugin: Path, folder: Path) -> Path:
     return folder
 
 
-@pytest.mark.parametrize("version", artifacts.PYTHONS)
+@pytest.mark.parametrize("version", ["3.14", "3.15"])
 def test_the_plugin_runs_with_each_python(unpacked: Path, tmp_path: Path, version: str) -> None:
     """As on macOS and Windows, where it has no Python of its own."""
     interpreter = python(version) or str(makers.conda(f"python={version}") / "bin/python")
@@ -170,10 +169,10 @@ def test_the_plugin_looks_for_a_python_that_is_new_enough(unpacked: Path, tmp_pa
     plugin = [old, str(unpacked / "bin" / "main.py"), "holdfast", "--info"]
     done = run(plugin, tmp_path, path=str(tmp_path))
     assert done.returncode == 1
-    assert "needs Python 3.11 or later; " in done.stderr
-    (tmp_path / "python3.11").write_text("#!/bin/sh\nexit 127\n")  # as pyenv has it
-    (tmp_path / "python3.11").chmod(0o755)
-    (tmp_path / "python3.12").symlink_to(sys.executable)
+    assert "needs Python 3.14 or later; " in done.stderr
+    (tmp_path / "python3.14").write_text("#!/bin/sh\nexit 127\n")  # as pyenv has it
+    (tmp_path / "python3.14").chmod(0o755)
+    (tmp_path / "python3.15").symlink_to(sys.executable)
     done = run(plugin, tmp_path, path=str(tmp_path))
     assert (done.returncode, done.stderr) == (0, "")
 

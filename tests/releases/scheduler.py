@@ -106,7 +106,7 @@ class Scheduler:
             assert code is None, f"the scheduler ended with {code} before: {what}"
             try:
                 return true()
-            except (requests.ConnectionError, requests.HTTPError):
+            except requests.ConnectionError, requests.HTTPError:
                 return None  # not listening yet, or not leading
 
         try:

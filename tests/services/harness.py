@@ -318,7 +318,7 @@ class Writes:
         self.gaps: dict[str, float] = {}
         self.last_error = ""
 
-    def __enter__(self) -> "Writes":
+    def __enter__(self) -> Writes:
         self._thread.start()
         self.wait_for_more()
         self._noted = time.monotonic()

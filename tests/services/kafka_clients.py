@@ -121,7 +121,7 @@ def sending(options: Access, topic: str = TOPIC) -> Iterator[Write]:
         producer.close(timeout=1)
 
 
-def reader(options: Access, group: str | None = None) -> "closing[Any]":
+def reader(options: Access, group: str | None = None) -> closing[Any]:
     from_start: Any = {"auto_offset_reset": "earliest", "enable_auto_commit": False}
     return closing(KafkaConsumer(**options, **from_start, group_id=group))
 

@@ -56,7 +56,7 @@ def kill_within(folder: Path) -> None:
 
 
 class Member:
-    def __init__(self, members: "Members", index: int, zone: str) -> None:
+    def __init__(self, members: Members, index: int, zone: str) -> None:
         self._members, self._index, self._zone = members, index, zone
         self.name, self.host = f"postgres-{index}", f"127.0.0.{index + 2}"
         self.sandbox = members.folder / self.name

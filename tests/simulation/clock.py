@@ -54,7 +54,7 @@ class Clock:
     def new_id(self) -> str:
         return f"{next(self._ids):04d}"
 
-    def stream(self, name: str) -> "RandomStream":
+    def stream(self, name: str) -> RandomStream:
         return RandomStream(self, name)
 
 

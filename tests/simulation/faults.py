@@ -67,7 +67,7 @@ class Fault:
         return self.kind.split("/")[:2][-1]
 
     @staticmethod
-    def parse(text: str) -> "Fault":
+    def parse(text: str) -> Fault:
         at, kind, pick = text.split(":")
         return Fault(float(at), kind, int(pick))
 

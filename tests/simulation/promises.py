@@ -25,7 +25,7 @@ class Promises:
         self._open: list[tuple[od.Command, Future[ef.Reply]]] = []
         self._interrupted: dict[str, bool | None] = {}
 
-    def given(self, command: od.Command, answer: "Future[ef.Reply]") -> None:
+    def given(self, command: od.Command, answer: Future[ef.Reply]) -> None:
         self._open.append((command, answer))
 
     def unanswered(self) -> list[str]:

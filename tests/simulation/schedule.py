@@ -28,11 +28,11 @@ class Planned:
             "duration": {"nanoseconds": int((self.end - self.start) * 1e9)},
         }
 
-    def while_listed(self, now: float) -> "Planned":
+    def while_listed(self, now: float) -> Planned:
         """The same without an end once that has passed, and every call of before has arrived."""
         return self if now < self.end + ARRIVED_SECONDS else replace(self, end=math.inf)
 
-    def overlaps(self, other: "Planned") -> bool:
+    def overlaps(self, other: Planned) -> bool:
         return self.start < other.end and other.start < self.end
 
 

@@ -183,7 +183,7 @@ class FencedStore(MemoryStore):
 class Stream:
     """A subscription: events arrive in order, until it breaks."""
 
-    def __init__(self, owner: "Scheduler", clock: Clock, stream_id: str) -> None:
+    def __init__(self, owner: Scheduler, clock: Clock, stream_id: str) -> None:
         self.open = True
         self.heard = True
         self.subscribed = False
@@ -248,7 +248,7 @@ class Scheduler(MadeUpMaster):
     framework_type = TracedFramework
     store_type = FencedStore
 
-    def __init__(self, world: "World", name: str, start: SchedulerStart | None) -> None:
+    def __init__(self, world: World, name: str, start: SchedulerStart | None) -> None:
         """Without a `start` for one service, operators add services to it."""
         self.world, clock = world, world.clock
         self.name = name
@@ -497,7 +497,7 @@ class Scheduler(MadeUpMaster):
         self._inbox.append(event)
         self._cycle_soon(0.001, 0.05)
 
-    def order(self, command: od.AnyCommand) -> "Future[ef.Reply]":
+    def order(self, command: od.AnyCommand) -> Future[ef.Reply]:
         """An operator's command; it is answered once what came of it is stored."""
         answer: Future[ef.Reply] = Future()
         self.engine._answers[command.id] = answer

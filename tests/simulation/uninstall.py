@@ -18,7 +18,7 @@ PATIENCE = 600.0
 """After which the operator forgets the machines that do not come back."""
 
 
-def settle_uninstall(world: "World") -> None:
+def settle_uninstall(world: World) -> None:
     """Run until nothing is left, and judge what is left all the same."""
     began = world.clock.now
     helped = began + PATIENCE
@@ -50,7 +50,7 @@ def settle_uninstall(world: "World") -> None:
         world.judge.violate("UNINSTALL", "a framework is still subscribed")
 
 
-def is_done(world: "World") -> bool:
+def is_done(world: World) -> bool:
     """Return whether the scheduler says so. It does nothing more, and looks at nothing."""
     (*_, plan) = world.newest.view.plans
     record = world.newest.view.uninstalling
@@ -59,7 +59,7 @@ def is_done(world: "World") -> bool:
     return plan.status is PlanStatus.COMPLETE
 
 
-def _open_steps(world: "World") -> list[str]:
+def _open_steps(world: World) -> list[str]:
     return [
         f"{step.name}: {step.message}"
         for plan in world.newest.view.plans
@@ -68,7 +68,7 @@ def _open_steps(world: "World") -> list[str]:
     ]
 
 
-def forget_the_lost(world: "World") -> None:
+def forget_the_lost(world: World) -> None:
     """As an operator does with machines that are gone, or back as others without what they had."""
     here = {agent.id for agent in world.agents if not agent.removed}
     hosts = {
@@ -80,7 +80,7 @@ def forget_the_lost(world: "World") -> None:
         world.order(od.CommandVerb.PLAN_FORCE_COMPLETE, "deploy", f"{UNRESERVE_PHASE_PREFIX}{host}")
 
 
-def _left(world: "World") -> Iterator[str]:
+def _left(world: World) -> Iterator[str]:
     """What should not be there any more on machines that can be reached.
 
     What is left was reported by whoever finished; one that is started after that has no records.

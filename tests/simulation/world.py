@@ -94,7 +94,7 @@ class World:
     clones = moves = storage = backups = keys = leaders = triggers = drills = guardrails = None
     rebuilds = stamps = None
     """The parts that other parts look for, if the world has them."""
-    tenants: Sequence["World"] = ()
+    tenants: Sequence[World] = ()
     """The other services of the framework."""
     healed_at: float | None = None
     gives_back = False
@@ -179,11 +179,11 @@ class World:
         agent.register_soon()
 
     @property
-    def services(self) -> list["World"]:
+    def services(self) -> list[World]:
         """All services of the framework, its own first."""
         return [self, *self.tenants]
 
-    def service_of(self, id_: str) -> "World":
+    def service_of(self, id_: str) -> World:
         """Return the service that has this executor or task."""
         return next((each for each in self.tenants if each._is_ours(id_)), self)
 
@@ -382,7 +382,7 @@ class World:
         phase: str | None = None,
         step: str | None = None,
         **fields: Any,
-    ) -> "Future[ef.Reply] | None":
+    ) -> Future[ef.Reply] | None:
         """A command reaches the newest scheduler, if that runs."""
         if not self.newest.alive:
             return None
@@ -467,7 +467,7 @@ class World:
             if not self._destructions[volume]:
                 self.judge.ordered.discard(volume)
 
-    def _given_back(self, pod: str, volume: str, told: "Future[ef.Reply]") -> None:
+    def _given_back(self, pod: str, volume: str, told: Future[ef.Reply]) -> None:
         if self.storage and (self.storage.owner(volume) or "@" in volume):
             self.judge.losses.given_back.pop(pod, None)
             return
@@ -487,7 +487,7 @@ class World:
             case _:
                 self.update_to(spec)
 
-    def order_update(self, spec: ServiceSpec) -> "Future[ef.Reply]":
+    def order_update(self, spec: ServiceSpec) -> Future[ef.Reply]:
         """`holdfast update start`, with that definition; the scheduler must run."""
         self._updates += 1
         # Of two updates in one step, the first is never stored as the target.
@@ -812,7 +812,7 @@ class World:
         ids = (resources.labels(kind).get("resource_id") for kind in agent.total)
         return not held.resource_ids.isdisjoint(ids)
 
-    def roll_back(self, command: od.DefineService) -> "Future[ef.Reply]":
+    def roll_back(self, command: od.DefineService) -> Future[ef.Reply]:
         """Send the command of `holdfast update rollback`."""
         self._updates += 1
         spec = command.spec

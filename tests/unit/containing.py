@@ -10,7 +10,7 @@ class _Containing(str):
     __slots__ = ("_words",)
     _words: tuple[str, ...]
 
-    def __new__(cls, words: tuple[str, ...]) -> "_Containing":
+    def __new__(cls, words: tuple[str, ...]) -> _Containing:
         text = super().__new__(cls, f"... {' ... '.join(words)} ...")
         text._words = words
         return text

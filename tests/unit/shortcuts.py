@@ -41,5 +41,5 @@ def yaml_events(text, Loader):
 def _valid_events(text):
     try:
         return tuple(_parse(text, yaml.SafeLoader))
-    except (yaml.YAMLError, ValueError, OverflowError):
+    except yaml.YAMLError, ValueError, OverflowError:
         return None  # the caller parses it again, and meets the error at its place

@@ -18,11 +18,9 @@ from typing import Any
 
 from holdfast import __version__
 from holdfast_package import plugin
-from holdfast_package.runtimes import bundle, recipes
+from holdfast_package.runtimes import bundle
+from holdfast_package.runtimes.recipes import PYTHON
 from holdfast_package.tools import LINUX, ROOT, download, run, sha256
-
-PYTHONS = ("3.11", "3.12", "3.13", "3.14")
-"""The Python versions that the programs support; on Linux, x86-64, with glibc 2.17 or later."""
 
 _TESTED = "--constraint=constraints.txt"
 
@@ -56,9 +54,9 @@ def build(destination: Path, supplied: Mapping[str, Path] | None = None) -> Mapp
     with tempfile.TemporaryDirectory(prefix="holdfast-package-") as scratch:
         folder = Path(scratch)
         shutil.copy(_scheduler(folder), paths["scheduler"])
-        download(folder / "any", PYTHONS[0], ("any",), (_TESTED, *plugin.REQUIRES))
+        download(folder / "any", PYTHON, ("any",), (_TESTED, *plugin.REQUIRES))
         here = (_TESTED, "--no-index", f"--find-links={folder / 'wheels'}")  # the scheduler's
-        download(folder / "linux", recipes.PYTHON, LINUX, (*here, *plugin.READING_REQUIRES))
+        download(folder / "linux", PYTHON, LINUX, (*here, *plugin.READING_REQUIRES))
         for system, content in plugin.build(ROOT, folder / "any", folder / "linux", python).items():
             paths[f"cli-{system}"].write_bytes(content)
     bundle.write(paths["runtimes"], runtimes)
@@ -69,10 +67,8 @@ def build(destination: Path, supplied: Mapping[str, Path] | None = None) -> Mapp
 def _scheduler(folder: Path) -> Path:
     """Build the scheduler with its libraries, and the executor that agents fetch from it."""
     requires, wheels, path = _scheduler_requires(), folder / "wheels", folder / "scheduler.pex"
-    for version in PYTHONS:
-        if version == "3.14":
-            _add_pure_immutables(wheels)
-        download(wheels, version, LINUX, (_TESTED, f"--find-links={wheels}", *requires))
+    _add_pure_immutables(wheels)
+    download(wheels, PYTHON, LINUX, (_TESTED, f"--find-links={wheels}", *requires))
     # pex follows no links. Without these files the scheduler would take a ready-made definition
     # for the operator's own, and restart the tasks when a release changes it.
     shutil.copytree(
@@ -90,8 +86,8 @@ def _scheduler(folder: Path) -> Path:
         "--package=holdfast@scheduler",
         "--package=holdfast_executor@executor",
         f"--sources-directory={folder / 'linked'}",
-        *(f"--platform={_target(version)}" for version in PYTHONS),
-        f"--interpreter-constraint=CPython>={PYTHONS[0]},<3.{int(PYTHONS[-1][2:]) + 1}",
+        f"--platform={LINUX[0]}-cp-{PYTHON}-cp{PYTHON.replace('.', '')}",
+        f"--interpreter-constraint=CPython=={PYTHON}.*",
         "--python-shebang",
         "/usr/bin/env python3",
         "--no-compile",
@@ -105,6 +101,7 @@ def _scheduler(folder: Path) -> Path:
 
 def _add_pure_immutables(wheels: Path) -> None:
     """Make a wheel of `immutables` for Python 3.14, which has none, from its code in Python."""
+    download(wheels, "3.13", LINUX, (_TESTED, "immutables"))
     (compiled,) = wheels.glob("immutables-*-cp313-*.whl")
     release, tag = compiled.name.partition("-cp313")[0], "py314-none-any"
     with zipfile.ZipFile(compiled) as wheel:
@@ -114,6 +111,7 @@ def _add_pure_immutables(wheels: Path) -> None:
     files[f"{release}.dist-info/WHEEL"] = about.encode()
     files[f"{release}.dist-info/RECORD"] = "".join(f"{name},,\n" for name in names).encode()
     (wheels / f"{release}-{tag}.whl").write_bytes(plugin.zipped(files))
+    compiled.unlink()
 
 
 def _scheduler_requires() -> Sequence[str]:
@@ -127,10 +125,6 @@ def _scheduler_requires() -> Sequence[str]:
                 lists |= zip(map(ast.unparse, filter(None, keys)), values, strict=True)
     calls = (lists["install_requires"], lists["'notify'"])
     return [ast.literal_eval(name) for call in calls for name in call.args]
-
-
-def _target(version: str) -> str:
-    return f"{LINUX[0]}-cp-{version}-cp{version.replace('.', '')}"
 
 
 def _write_archive(path: Path, folder: Path) -> None:

@@ -7,7 +7,7 @@ It can start with any Python version, and continues with one that is new enough.
 import os
 import sys
 
-OLDEST = (3, 11)
+OLDEST = (3, 14)
 LIBRARIES = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(sys.argv[0]))), "lib")
 
 
@@ -23,7 +23,7 @@ def begin() -> None:
             if newer and subprocess.call([newer, "-c", ""], stderr=subprocess.DEVNULL) == 0:
                 os.execv(newer, [newer, *sys.argv])
         this = "{} is {}.{}".format(sys.executable, *sys.version_info)
-        sys.exit(f"Error: `dcos holdfast` needs Python 3.11 or later; {this}.")
+        sys.exit(f"Error: `dcos holdfast` needs Python 3.14 or later; {this}.")
     sys.dont_write_bytecode = False  # otherwise each command would compile them again
     # Compiled libraries exist only for the Python that the plugin for Linux contains.
     sys.path[:0] = [LIBRARIES, os.path.join(LIBRARIES, "{}.{}".format(*sys.version_info))]

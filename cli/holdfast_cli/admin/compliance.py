@@ -80,7 +80,7 @@ def _show_tables(report: Body) -> None:
     click.secho(report["summary"], fg="red" if exit_code(report) else "green", bold=True)
 
 
-def _rows(rule: Body) -> "Iterator[tuple[Text, str, str, str]]":
+def _rows(rule: Body) -> Iterator[tuple[Text, str, str, str]]:
     from rich.text import Text
 
     from holdfast.compliance.report import described

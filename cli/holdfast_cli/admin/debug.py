@@ -56,7 +56,7 @@ def show_configuration(api: Connection, id: str, full: bool) -> Shown:
     """Print the configuration ID in JSON. Values that look secret are hidden."""
     try:
         return _configuration(api, id, full)
-    except (NotFound, Refused):  # it is not a whole id
+    except NotFound, Refused:  # it is not a whole id
         return _configuration(api, ids.expand(id, api.get("configurations").data), full)
 
 

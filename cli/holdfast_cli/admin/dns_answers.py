@@ -56,7 +56,7 @@ class Known:
     undecided: frozenset[str]
 
     @classmethod
-    def from_body(cls, body: Mapping[str, Any], before: "Known | None" = None) -> Self:
+    def from_body(cls, body: Mapping[str, Any], before: Known | None = None) -> Self:
         """Return what `/v1/names` says. Of undecided names, what was known `before` remains.
 
         A name whose addresses are all invalid counts as undecided.
@@ -125,7 +125,7 @@ def respond(packet: bytes, tcp: bool, known: Known | None, ttl: int) -> bytes:
         request = DNSRecord(header)
     try:
         return bytes(fitting(answer(request, known, ttl), request, tcp).pack())
-    except (DNSLabelError, UnicodeError):  # the domain makes a name of the answer too long
+    except DNSLabelError, UnicodeError:  # the domain makes a name of the answer too long
         return bytes(answer(request, None, ttl).pack())
 
 

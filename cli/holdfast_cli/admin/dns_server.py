@@ -20,8 +20,6 @@ MOST_CONNECTIONS = 200
 AFTER_ERROR_SECONDS = 0.1
 QUESTION_BYTES = 4096
 LINUX = sys.platform == "linux"
-IP_PKTINFO = 8
-"""Of Linux; Python 3.11 has no name for it."""
 
 Respond = Callable[[bytes, bool], bytes]
 """Returns the answer to a packet, which came over TCP or not."""
@@ -45,7 +43,7 @@ class Server:
             if LINUX and six:
                 udp.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_RECVPKTINFO, 1)
             elif LINUX:
-                udp.setsockopt(socket.IPPROTO_IP, IP_PKTINFO, 1)
+                udp.setsockopt(socket.IPPROTO_IP, socket.IP_PKTINFO, 1)
             # Port 5353 is also that of mDNS, whose daemons listen on all addresses.
             udp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             both = six and socket.has_dualstack_ipv6()
@@ -74,7 +72,11 @@ class Server:
         packet, asked_at, _, client = udp.recvmsg(QUESTION_BYTES, 64)
         # Without the number of the interface, so that the routes choose the way back.
         source = [
-            (level, kind, bytes(4) + info[4:] if kind == IP_PKTINFO else info[:16] + bytes(4))
+            (
+                level,
+                kind,
+                bytes(4) + info[4:] if kind == socket.IP_PKTINFO else info[:16] + bytes(4),
+            )
             for level, kind, info in asked_at
         ]
         with self._bad.noting(client[0]):

@@ -56,7 +56,7 @@ def test(file: Path, names: tuple[str, ...]) -> None:
         raise Failure(f"Notifications do not reach {', '.join(failed)} as they should.")
 
 
-def _rehearse(name: str, send: "Send") -> str:
+def _rehearse(name: str, send: Send) -> str:
     """Open and resolve an incident. Return what went wrong, or ""."""
     from holdfast.notify.message import brief, rehearsal
 
@@ -75,7 +75,7 @@ def _rehearse(name: str, send: "Send") -> str:
     return "; ".join(problems)
 
 
-def _error_of(send: "Send", message: "Notification", waits: bool = True) -> "SendError | None":
+def _error_of(send: Send, message: Notification, waits: bool = True) -> SendError | None:
     from holdfast.notify.failures import SendError, attempt
 
     try:
@@ -89,7 +89,7 @@ def _error_of(send: "Send", message: "Notification", waits: bool = True) -> "Sen
     return None
 
 
-def _read(file: Path) -> "tuple[Routes, dict[str, Send]]":
+def _read(file: Path) -> tuple[Routes, dict[str, Send]]:
     from holdfast.notify.routes import BadRoutes
     from holdfast.notify.targets import open_routes
 

@@ -173,13 +173,13 @@ class Connection:
         """The address at the scheduler that answered last."""
         return self._schedulers[0] + (self._service and f"{_SERVICE}{self._service}")
 
-    def of_service(self, name: str) -> "Connection":
+    def of_service(self, name: str) -> Connection:
         """Return the same for one of many services; `name` as in paths."""
         other = copy(self)
         other._service, other._is_service_checked = name, True
         return other
 
-    def named(self, name: str) -> "Connection":
+    def named(self, name: str) -> Connection:
         """Return the same for a service that the user has named, of a scheduler of one or many."""
         from holdfast.service.instance_names import service_key
 
@@ -189,11 +189,11 @@ class Connection:
         other._is_service_checked = False
         return other
 
-    def of_scheduler(self) -> "Connection":
+    def of_scheduler(self) -> Connection:
         """Return the same for the whole scheduler, if the URL is that of one of its services."""
         return self.of_service("") if self._service else self
 
-    def at(self, url: str) -> "Connection":
+    def at(self, url: str) -> Connection:
         """Return a connection to another scheduler, with the credentials if it may have them.
 
         Raises click.UsageError.
@@ -276,7 +276,7 @@ class Connection:
                 raise Unreachable(f"Lost the connection to {self.url} ({_cause(error)}).") from None
 
     @contextmanager
-    def websocket(self, *path: str, query: Query | None = None) -> Iterator["socket"]:
+    def websocket(self, *path: str, query: Query | None = None) -> Iterator[socket]:
         """Yield the connection of an open WebSocket: frames go over it from now on."""
         from wsproto.utilities import generate_accept_token, generate_nonce
 
@@ -317,7 +317,7 @@ class Connection:
             time.sleep(1)
 
     def _reply(
-        self, method: str, path: tuple[str, ...], response: "Response", good: Collection[int]
+        self, method: str, path: tuple[str, ...], response: Response, good: Collection[int]
     ) -> Reply:
         try:
             return self._understood(method, response, good)
@@ -376,7 +376,7 @@ class Connection:
         body: Mapping[str, Any] | Sequence[object] | None = None,
         headers: Mapping[str, str] | None = None,
         stream: bool = False,
-    ) -> Iterator["Response"]:
+    ) -> Iterator[Response]:
         """Send the request and yield the response. Raises Unreachable when there is none."""
         import requests
         from urllib3.exceptions import ProtocolError, ReadTimeoutError
@@ -434,7 +434,7 @@ class Connection:
             text += _MAY_HAVE_ARRIVED
         return Unreachable(text)
 
-    def _understood(self, method: str, response: "Response", good: Collection[int]) -> Reply:
+    def _understood(self, method: str, response: Response, good: Collection[int]) -> Reply:
         url, status, text = response.url.partition("?")[0], response.status_code, response.text
         if response.is_redirect:
             raise Unreachable(
@@ -442,7 +442,7 @@ class Connection:
             )
         try:
             data = _read(text)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             if status in (401, 403):  # something before the scheduler, such as Admin Router
                 asks = f"{self.url} requires credentials (HTTP {status}). {self._access.login}"
                 raise (Unknown if status == 401 else NotAllowed)(asks) from None
@@ -472,7 +472,7 @@ class Connection:
         )
 
 
-def open_session(url: str, access: Access) -> "Session":
+def open_session(url: str, access: Access) -> Session:
     """Return a session for that URL, with the credentials of `access` and no others."""
     from holdfast import http_session
 

@@ -7,14 +7,11 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import datetime
 from time import monotonic, sleep
-from typing import TypeVar
 
 import click
 
 from holdfast_cli.client.outage import Outage, reading
 from holdfast_cli.errors import Trouble, Unreachable
-
-T = TypeVar("T")
 
 EVERY_SECONDS = 0.5
 FIRST_SECONDS, LONGEST_SECONDS = 2.0, 30.0
@@ -23,7 +20,7 @@ FIRST_SECONDS, LONGEST_SECONDS = 2.0, 30.0
 _AMOUNTS = re.compile(r"[\d.]+ (bytes|[kMGT]B|s|min|h)\b")
 
 
-def polled(read: Callable[[], T], seconds: float | None) -> Iterator[T]:
+def polled[T](read: Callable[[], T], seconds: float | None) -> Iterator[T]:
     """Yield what `read` returns until the time is over. Outlives a restart of the scheduler."""
     outage, began = Outage(), monotonic()
     while True:

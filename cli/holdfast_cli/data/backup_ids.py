@@ -107,7 +107,7 @@ def parse_time(moment: str) -> datetime:
     try:
         found = datetime.fromisoformat(moment)
         return (found if found.tzinfo else found.replace(tzinfo=UTC)).astimezone(UTC)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise Refused(
             "Nothing was changed: expected a time such as 2026-11-24T07:30:00Z, or `latest`, found"
             f" {moment[:40]!r}. Names of zones are ambiguous: write an offset, as in"

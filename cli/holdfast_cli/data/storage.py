@@ -74,7 +74,7 @@ def storage() -> None:
 @click.option("--renew", is_flag=True, help="If the class exists, renew its conf and its key.")
 @click.pass_obj
 def add(
-    api: "Connection",
+    api: Connection,
     name: str,
     file: Path,
     conf: Path | None,
@@ -159,7 +159,7 @@ def add(
         )
 
 
-def _conf_of_service(api: "Connection") -> str:
+def _conf_of_service(api: Connection) -> str:
     if CONF_ENDPOINT not in api.get("endpoints").data:
         raise NotFound(
             f"The service at {api.url} has no endpoint {CONF_ENDPOINT}. Give the URL of the"

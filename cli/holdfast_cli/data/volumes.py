@@ -64,7 +64,7 @@ def _table(found: list[dict[str, Any]]) -> None:
 def _replicated_table(found: list[dict[str, Any]]) -> None:
     encrypts = any("encryption" in volume for volume in found)
 
-    def row(volume: dict[str, Any]) -> "tuple[str | Text, ...]":
+    def row(volume: dict[str, Any]) -> tuple[str | Text, ...]:
         storage = volume["replicated"]["storage"]
         is_there = volume["state"] not in ("missing", "creating")
         fault, health = volume["replicated"].get("fault"), storage["health"]
@@ -124,7 +124,7 @@ def _encryption(volume: dict[str, Any]) -> str:
     return f"{its['state']}, NO KEY" if "key_missing" in its else str(its["state"])
 
 
-def _used(volume: dict[str, Any]) -> "Text":
+def _used(volume: dict[str, Any]) -> Text:
     """Return how much of its size is used, in red if that is nearly all."""
     from rich.text import Text
 
@@ -139,7 +139,7 @@ def _used(volume: dict[str, Any]) -> "Text":
     return Text(f"{volume['used']:.0f} MB ({share:.0%}){age}", "red" if share >= FULL else "")
 
 
-def _free(disk: dict[str, Any] | None) -> "Text":
+def _free(disk: dict[str, Any] | None) -> Text:
     """Return what is free on the file system, in red if that is hardly anything."""
     from rich.text import Text
 

@@ -77,7 +77,7 @@ class Cosmos:
             ) from None
         return self._understood(response)
 
-    def _understood(self, response: "Response") -> Reply:
+    def _understood(self, response: Response) -> Reply:
         if response.status_code in (401, 403):
             raise (Unknown if response.status_code == 401 else NotAllowed)(
                 f"{self.url} requires credentials (HTTP {response.status_code})."

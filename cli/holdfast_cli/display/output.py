@@ -5,7 +5,7 @@ import json
 import sys
 from collections.abc import Callable, Iterable, Sequence
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec
+from typing import TYPE_CHECKING, Any, Concatenate
 
 import click
 from click.core import ParameterSource
@@ -17,7 +17,6 @@ if TYPE_CHECKING:
     from rich.console import Console, RenderableType
     from rich.text import Text
 
-P = ParamSpec("P")
 Shown = tuple[Reply, Callable[[Any], None]]
 """A reply, and the function that shows what it says to people."""
 
@@ -69,14 +68,14 @@ def show_document(data: Any) -> None:
     click.echo(json.dumps(data, indent=2, ensure_ascii=False))
 
 
-def status(word: str) -> "Text":
+def status(word: str) -> Text:
     """Return the status in its colour."""
     from rich.text import Text
 
     return Text(word, _COLOUR_OF.get(word.upper(), ""))
 
 
-def show_table(headings: Sequence[str], rows: Iterable[Sequence["str | Text"]]) -> None:
+def show_table(headings: Sequence[str], rows: Iterable[Sequence[str | Text]]) -> None:
     """Print a table without lines, which `awk` can split.
 
     On a terminal that is too narrow for it, a last column of sentences goes below each row.
@@ -99,7 +98,7 @@ def show_table(headings: Sequence[str], rows: Iterable[Sequence["str | Text"]]) 
 
 
 def _show_narrow(
-    headings: Sequence["Text"], rows: Iterable[Sequence["Text"]], widths: Sequence[int]
+    headings: Sequence[Text], rows: Iterable[Sequence[Text]], widths: Sequence[int]
 ) -> None:
     from rich.padding import Padding
     from rich.text import Text
@@ -117,7 +116,7 @@ def _show_narrow(
             _show_unpadded(Padding(row[-1], (0, 0, 0, 4)))
 
 
-def _show_unpadded(part: "RenderableType") -> None:
+def _show_unpadded(part: RenderableType) -> None:
     """Print without blanks at the ends of lines: one long cell would make all rows wrap."""
     from rich.text import Text
 
@@ -128,13 +127,13 @@ def _show_unpadded(part: "RenderableType") -> None:
     on.print(Text("\n").join(lines), soft_wrap=True)
 
 
-def show(*parts: "RenderableType") -> None:
+def show(*parts: RenderableType) -> None:
     on = console()
     for part in parts:
         on.print(part)
 
 
-def console() -> "Console":
+def console() -> Console:
     from rich.console import Console
 
     return Console(
@@ -179,7 +178,9 @@ def _having(api: Connection, services: Iterable[str], pod: str) -> list[str]:
     return [n for n, its in asked if its.get("instances", pod, good=(200, 404)).status == 200]
 
 
-def of_each_service(command: Callable[Concatenate[Connection, P], None]) -> Callable[..., None]:
+def of_each_service[**P](
+    command: Callable[Concatenate[Connection, P], None],
+) -> Callable[..., None]:
     """Run a command that shows something for each service, if the scheduler runs many.
 
     A `pod` is shown where there is one of that name, under headings if several services have one.
@@ -218,7 +219,7 @@ def of_each_service(command: Callable[Concatenate[Connection, P], None]) -> Call
     return run
 
 
-def reads(command: Callable[Concatenate[Connection, P], Shown]) -> Callable[..., None]:
+def reads[**P](command: Callable[Concatenate[Connection, P], Shown]) -> Callable[..., None]:
     """Add `--json`, which prints the reply unchanged, to a command that only reads."""
 
     @json_option
@@ -241,7 +242,7 @@ def _is_default(option: str) -> bool:
     return source is ParameterSource.DEFAULT_MAP
 
 
-def orders(command: Callable[Concatenate[Connection, P], Reply]) -> Callable[..., None]:
+def orders[**P](command: Callable[Concatenate[Connection, P], Reply]) -> Callable[..., None]:
     """Add `--json` to a command that changes something, and print the scheduler's answer.
 
     With `--json` nothing is asked: what a person would confirm needs its option.

@@ -1,11 +1,9 @@
 """The options that choose a part of a long list, and the line that tells of the rest."""
 
 from collections.abc import Callable
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import click
-
-F = TypeVar("F", bound=Callable[..., object])
 
 _NUMBER = click.IntRange(0, 1_000_000)
 
@@ -24,7 +22,7 @@ class Page(NamedTuple):
         return limit | offset | ({"match": self.match} if self.match else {})
 
 
-def options(command: F) -> F:
+def options[F: Callable[..., object]](command: F) -> F:
     """Add `--limit`, `--offset` and `--match`."""
     for option in (
         click.option("--match", metavar="TEXT", default="", help="List only what has this text."),

@@ -26,7 +26,7 @@ def show_statuses(api: Connection, statuses: Mapping[str, str]) -> None:
     bodies = {name: api.get("plans", name, good=PLAN_STATUSES).data for name in own}
     runs = {name: body["triggers"]["text"] for name, body in bodies.items() if "triggers" in body}
 
-    def row(name: str, status: str) -> tuple["Text | str", ...]:
+    def row(name: str, status: str) -> tuple[Text | str, ...]:
         waits = status == "WAITING" and name in bodies
         shown = output.status(_status(name, bodies[name]) if waits else status)
         return (name, shown, runs.get(name, "")) if runs else (name, shown)
@@ -35,7 +35,7 @@ def show_statuses(api: Connection, statuses: Mapping[str, str]) -> None:
     output.show_table(headings, (row(*each) for each in statuses.items()))
 
 
-def tree(name: str, body: Mapping[str, Any]) -> "Tree":
+def tree(name: str, body: Mapping[str, Any]) -> Tree:
     """Return the plan, its phases and steps, each with its status."""
     from rich.tree import Tree
 
@@ -74,7 +74,7 @@ def _is_between_runs(body: Mapping[str, Any]) -> bool:
     return "triggers" in body and (body["triggers"]["latest_run"] or {}).get("state") != "open"
 
 
-def line(name: str, status: str, message: str = "") -> "Text":
+def line(name: str, status: str, message: str = "") -> Text:
     from rich.text import Text
 
     text = Text(f"{name} " if name else "").append_text(output.status(status))

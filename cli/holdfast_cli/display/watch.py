@@ -197,7 +197,7 @@ class Documents:
 class Live:
     """Redraws the plan in place on a terminal, with a progress bar and the estimated time."""
 
-    draw: Callable[[Plan], "RenderableType"]
+    draw: Callable[[Plan], RenderableType]
     screen: Any
     done_before: int | None = None
     advanced: tuple[int, float] = (0, 0.0)
@@ -255,7 +255,7 @@ class Live:
         }
 
 
-def _bar(done: int, of: int, told: "RenderableType") -> "RenderableType":
+def _bar(done: int, of: int, told: RenderableType) -> RenderableType:
     from rich.progress_bar import ProgressBar
     from rich.table import Table
 
@@ -266,7 +266,7 @@ def _bar(done: int, of: int, told: "RenderableType") -> "RenderableType":
 
 def watch(
     watched: Watched,
-    draw: Callable[[Plan], "RenderableType"],
+    draw: Callable[[Plan], RenderableType],
     timeout: float | None,
     as_json: bool,
     ordered: bool = False,
@@ -343,7 +343,7 @@ def _over(name: str, plan: Plan) -> bool:
 
 @contextmanager
 def _screen(
-    draw: Callable[[Plan], "RenderableType"], watched: Watched, as_json: bool
+    draw: Callable[[Plan], RenderableType], watched: Watched, as_json: bool
 ) -> Iterator[Lines | Documents | Live]:
     console = output.console()
     if as_json:

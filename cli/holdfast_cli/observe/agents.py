@@ -64,7 +64,7 @@ def _show_all(found: Sequence[Agent]) -> None:
 
     def line(row: Sequence[str]) -> str:
         cells = ("", *row[1:]) if alone else row
-        return "  ".join(map(str.ljust, cells, widths)).rstrip()
+        return "  ".join(map(str.ljust, cells, widths, strict=False)).rstrip()
 
     click.secho(f"HOST\n{line(head)}" if alone else line(head), bold=True)
     for agent, row in zip(found, rows, strict=True):

@@ -281,7 +281,7 @@ def _table(
     }
     widths = _fitted({name: max(map(len, cells)) for name, cells in columns.items()}, spare)
     for number, cells in enumerate(zip(*(columns[name] for name in widths), strict=True)):
-        line = "  ".join(map(_cell, widths, cells, widths.values())).rstrip()
+        line = "  ".join(map(_cell, widths, cells, widths.values(), strict=True)).rstrip()
         yield line if number else click.style(line, bold=True)
 
 

@@ -60,7 +60,7 @@ def _redraw(body: dict[str, Any], as_json: bool) -> None:
         output.show_table(COLUMNS, rows)
 
 
-def _rows(body: dict[str, Any]) -> "list[tuple[str | Text, ...]]":
+def _rows(body: dict[str, Any]) -> list[tuple[str | Text, ...]]:
     return [
         (
             each["name"],
@@ -73,7 +73,7 @@ def _rows(body: dict[str, Any]) -> "list[tuple[str | Text, ...]]":
     ]
 
 
-def _volumes(volumes: list[dict[str, Any]]) -> "Text":
+def _volumes(volumes: list[dict[str, Any]]) -> Text:
     from rich.text import Text
 
     shown = (
@@ -86,7 +86,7 @@ def _volumes(volumes: list[dict[str, Any]]) -> "Text":
     return Text(", ").join(shown)
 
 
-def short_inodes(inodes: dict[str, Any] | None) -> "Text":
+def short_inodes(inodes: dict[str, Any] | None) -> Text:
     """Return how many inodes a file system has left, if they run short."""
     from rich.text import Text
 
@@ -95,7 +95,7 @@ def short_inodes(inodes: dict[str, Any] | None) -> "Text":
     return Text(f", {inodes['free']} of {inodes['total']} inodes free", "red")
 
 
-def _megabytes(used: float | None, of: float) -> "Text":
+def _megabytes(used: float | None, of: float) -> Text:
     from rich.text import Text
 
     full = used is not None and used >= FULL * of

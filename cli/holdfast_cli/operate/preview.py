@@ -41,8 +41,8 @@ class Preview:
     former: str = ""
     changes: Sequence[Mapping[str, Any]] = ()
     pods: Sequence[Mapping[str, str]] = ()
-    problems: "Sequence[Problem]" = ()
-    on_data: "Sequence[Problem]" = ()
+    problems: Sequence[Problem] = ()
+    on_data: Sequence[Problem] = ()
     """Warnings about tasks that would run on existing data and might destroy it."""
     unused: Sequence[str] = ()
     """A message for each misspelt variable."""
@@ -197,7 +197,7 @@ def _named_templates(yaml: str, options: Mapping[str, str]) -> dict[str, str]:
         raise Invalid(f"{error}. Nothing was changed.") from None
 
 
-def checked(api: Connection, asked: Preview, found: "Definition | None" = None) -> Preview:
+def checked(api: Connection, asked: Preview, found: Definition | None = None) -> Preview:
     """Return the preview with the scheduler's answer. `found` has the lines of the file."""
     from holdfast.inputs.problems import Kind, Problem
 
@@ -237,8 +237,8 @@ def check_images(api: Connection, given: definition.Given) -> list[str]:
 
 
 def _problem(
-    found: "Definition | None", body: Mapping[str, Any], svc_yml: Path, kind: str
-) -> "Problem":
+    found: Definition | None, body: Mapping[str, Any], svc_yml: Path, kind: str
+) -> Problem:
     """Return the scheduler's remark about a key, with the key's line in the file."""
     from holdfast.inputs.problems import Kind, Problem
 

@@ -116,7 +116,7 @@ def completes_setting(context: click.Context, _parameter: click.Parameter, begun
         try:
             text, _ = open_file(SvcYml().convert(given, None, context))
             names = list(declared_in(text).settings)
-        except (ServiceError, click.UsageError):
+        except ServiceError, click.UsageError:
             return []
     else:
         listed = (_asked(context, "settings", builtin="true") or {}).get("settings", ())
@@ -148,7 +148,7 @@ def _asked(context: click.Context, *path: str, of_all: bool = False, **query: st
         api = context.obj or connection_of(context.find_root())
         api = api.of_scheduler() if of_all else api
         return api.get(*path, query=query, good=(200, 202, 417)).data
-    except (Failure, click.UsageError):
+    except Failure, click.UsageError:
         return None
 
 

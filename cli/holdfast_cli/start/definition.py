@@ -43,7 +43,7 @@ def in_path(name: str) -> str:
     return service_key(name)
 
 
-def environment(env_file: Path | None, warn: "Warn") -> Mapping[str, str]:
+def environment(env_file: Path | None, warn: Warn) -> Mapping[str, str]:
     """Return the variables to render a definition with: only those of `env_file` if it is given."""
     from holdfast.inputs.env_file import read_env_file
     from holdfast.inputs.problems import InputError
@@ -58,7 +58,7 @@ def environment(env_file: Path | None, warn: "Warn") -> Mapping[str, str]:
     return variables
 
 
-def read(svc_yml: Path, variables: Mapping[str, str]) -> "tuple[Definition | None, list[Problem]]":
+def read(svc_yml: Path, variables: Mapping[str, str]) -> tuple[Definition | None, list[Problem]]:
     """Return the definition, None if it is invalid, and all errors and warnings."""
     from holdfast.service.advice import advice
     from holdfast.service.expansion import beyond_limits
@@ -66,7 +66,7 @@ def read(svc_yml: Path, variables: Mapping[str, str]) -> "tuple[Definition | Non
     from holdfast.service.name_clashes import name_clashes
     from holdfast.service.problems import ServiceError
 
-    def place(problem: "Problem") -> tuple[str, int]:
+    def place(problem: Problem) -> tuple[str, int]:
         other = "" if problem.source == str(svc_yml) else problem.source
         return other, problem.line
 
@@ -80,14 +80,12 @@ def read(svc_yml: Path, variables: Mapping[str, str]) -> "tuple[Definition | Non
     return found, sorted([*found.warnings, *remarks], key=place)
 
 
-def problems_of(svc_yml: Path, variables: Mapping[str, str]) -> "list[Problem]":
+def problems_of(svc_yml: Path, variables: Mapping[str, str]) -> list[Problem]:
     """Return all errors and warnings about the definition and the scheduler's variables."""
     return checked(svc_yml, variables)[1]
 
 
-def checked(
-    svc_yml: Path, variables: Mapping[str, str]
-) -> "tuple[Definition | None, list[Problem]]":
+def checked(svc_yml: Path, variables: Mapping[str, str]) -> tuple[Definition | None, list[Problem]]:
     """Like `problems_of`, but return the definition, too; None if it cannot be read."""
     from holdfast.service.expansion import beyond_limits
 
@@ -97,9 +95,7 @@ def checked(
     return found, [*problems, *_of_the_scheduler(found, variables)]
 
 
-def _of_the_scheduler(
-    found: "Definition | None", variables: Mapping[str, str]
-) -> "Iterator[Problem]":
+def _of_the_scheduler(found: Definition | None, variables: Mapping[str, str]) -> Iterator[Problem]:
     """Yield the problems of a scheduler that starts with these variables."""
     from holdfast.daemon.settings import BadSettings, read_settings
     from holdfast.inputs.problems import Kind, Problem
@@ -133,8 +129,8 @@ class Given:
     `found` is None if it is invalid.
     """
 
-    found: "Definition | None"
-    problems: "Sequence[Problem]"
+    found: Definition | None
+    problems: Sequence[Problem]
     body: Mapping[str, Any]
     unset: Sequence[str]
     """The variables that it uses and that are set neither here nor in the scheduler."""
@@ -188,7 +184,7 @@ def given(
         text, _ = open_file(svc_yml)
         wanted = declared_in(text).names.union(REPLACEMENT_SETTINGS)
         unset = mustache.fill(*values_for(text, variables)).empty
-    except (ServiceError, mustache.TemplateError):
+    except ServiceError, mustache.TemplateError:
         found, problems = read(svc_yml, variables)  # which tells what is wrong
         return Given(found, problems, {}, ())
 
@@ -243,7 +239,7 @@ def given(
     return Given(found, problems, body, [n for n in unset if n not in variables], unused)
 
 
-def _target(api: Connection, name: str) -> "Document | None":
+def _target(api: Connection, name: str) -> Document | None:
     """Return the definition that the service has; None if it is new."""
     for below in (("service", in_path(name)), ()):  # `api` may be its own address
         with suppress(NotFound):
@@ -252,7 +248,7 @@ def _target(api: Connection, name: str) -> "Document | None":
     return None
 
 
-def show_verdict(svc_yml: Path, problems: "Sequence[Problem]") -> None:
+def show_verdict(svc_yml: Path, problems: Sequence[Problem]) -> None:
     """Print all problems, and whether the definition is valid with them."""
     show_problems(svc_yml, problems)
     warnings = sum(problem.kind == "warning" for problem in problems)
@@ -261,11 +257,11 @@ def show_verdict(svc_yml: Path, problems: "Sequence[Problem]") -> None:
     click.echo(f"{svc_yml} is {verdict}: {errors}, {output.counted(warnings, 'warning')}.")
 
 
-def is_valid(problems: "Iterable[Problem]") -> bool:
+def is_valid(problems: Iterable[Problem]) -> bool:
     return not any(problem.kind == "error" for problem in problems)
 
 
-def show_problems(svc_yml: Path, problems: "Iterable[Problem]") -> None:
+def show_problems(svc_yml: Path, problems: Iterable[Problem]) -> None:
     """Print a line for each, as compilers do: `file:line: error: path: what and why`."""
     from rich.text import Text
 
@@ -277,7 +273,7 @@ def show_problems(svc_yml: Path, problems: "Iterable[Problem]") -> None:
         output.show(Text(f"{place}: ").append_text(kind).append(f": {text}"))
 
 
-def problems_body(svc_yml: Path, problems: "Iterable[Problem]") -> list[dict[str, Any]]:
+def problems_body(svc_yml: Path, problems: Iterable[Problem]) -> list[dict[str, Any]]:
     """Return the same for programs; `line` is null where there is none."""
     return [
         {

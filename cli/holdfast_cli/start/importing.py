@@ -123,7 +123,7 @@ def _import_package(
     return 0 if definition.is_valid(problems) else EXIT_INVALID
 
 
-def _definition_of(package: "Package") -> Path:
+def _definition_of(package: Package) -> Path:
     """Return the svc.yml in the source of a package. Raises Invalid if it is elsewhere."""
     for folder in ("src/main/dist", ".", "files"):  # the last two if it was made with dcosdev
         svc_yml = package.source / folder / FILE

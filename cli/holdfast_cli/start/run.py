@@ -314,7 +314,7 @@ def playground_module(name: str) -> ModuleType:
         ) from error
 
 
-def _make_secrets(folder: Path, spec: "ServiceSpec") -> None:
+def _make_secrets(folder: Path, spec: ServiceSpec) -> None:
     """Create the secrets of the service that do not exist, with random values."""
     of_tasks = {secret.secret for pod in spec.pods for secret in pod.all_secrets}
     of_keys = {v.encryption.secret for pod in spec.pods for v in pod.volumes if v.encryption}

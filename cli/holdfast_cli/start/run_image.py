@@ -136,7 +136,7 @@ def svc_yml_of(given: ImageOptions) -> tuple[str, dict[str, str]]:
     return svc_yml_text(service), dict.fromkeys(service["settings"], "") | passwords
 
 
-def used_ports(service: "ServiceSpec", hosts: Sequence[str]) -> list[str]:
+def used_ports(service: ServiceSpec, hosts: Sequence[str]) -> list[str]:
     """Return an error for each TCP port of the service at which a program listens already.
 
     `hosts` are the agents of a playground. That program would answer the readiness check.

@@ -53,7 +53,7 @@ env_option = click.option(
 )
 
 
-def not_reset(svc_yml: str, names: Iterable[str]) -> "Iterator[Problem]":
+def not_reset(svc_yml: str, names: Iterable[str]) -> Iterator[Problem]:
     """Yield a warning for each of these settings, which stay although `-o` gave them no value."""
     from holdfast.inputs.problems import Kind, Problem
     from holdfast.service.settings.section import KEY, declared_in
@@ -69,7 +69,7 @@ def not_reset(svc_yml: str, names: Iterable[str]) -> "Iterator[Problem]":
 
 def problems(
     svc_yml: Path, options: Mapping[str, str], as_variables: bool = False, yaml: str = ""
-) -> "Iterator[Problem]":
+) -> Iterator[Problem]:
     """Yield an error for each option that the file does not have, or whose value is wrong.
 
     With `as_variables` they are read as loosely as variables are: any value is a boolean. `yaml`
@@ -87,7 +87,7 @@ def problems(
         return
     try:
         declared = declared_in(yaml or open_file(svc_yml)[0])
-    except (ServiceError, TemplateError):
+    except ServiceError, TemplateError:
         return  # reading the definition tells why
     for name, value in options.items() if not declared.errors else ():
         setting, why = declared.settings.get(name), ""

@@ -78,7 +78,7 @@ def validate(
 
 
 def _judged(
-    svc_yml: Path, found: "Definition | None", problems: list[Problem], file: Path
+    svc_yml: Path, found: Definition | None, problems: list[Problem], file: Path
 ) -> tuple[dict[str, Any], Sequence[Problem], Iterable[Problem]]:
     """Return the report, the problems of the policy's file, and what its guardrails refuse."""
     from holdfast.compliance.definition import judge_definition, refusals

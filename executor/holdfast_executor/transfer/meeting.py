@@ -14,7 +14,7 @@ from functools import partial
 from typing import NamedTuple
 
 from holdfast_executor.contract.transfer import CONNECTION, ENV_KEYS, NO_TLS, Transfer
-from holdfast_executor.transfer import memory_file
+from holdfast_executor.linux import memory_file
 from holdfast_executor.transfer.faults import Failed, in_thread
 from holdfast_executor.transfer.link import Link
 

@@ -18,7 +18,7 @@ from typing import IO, Any, Callable, NamedTuple, Sequence
 
 from holdfast_executor.contract import ENV_LAUNCH, ENV_SANDBOX
 from holdfast_executor.contract.transfer import CANNOT_COPY, NO_RSYNC
-from holdfast_executor.transfer import memory_file
+from holdfast_executor.linux import memory_file
 from holdfast_executor.transfer.faults import Failed, connection_lost, in_thread, target_full
 from holdfast_executor.transfer.link import BUFFER, DATA, END, Link
 

@@ -2,9 +2,7 @@
 
 import time
 from collections.abc import Callable
-from typing import Final, TypeVar
-
-T = TypeVar("T")
+from typing import Final
 
 POLL_SECONDS: Final = 0.1
 
@@ -21,7 +19,7 @@ class NotYet(Exception):
     """The expected condition is not met yet; the message describes the current state."""
 
 
-def until(look: Callable[[], T], what: str, seconds: float, member: str | None = None) -> T:
+def until[T](look: Callable[[], T], what: str, seconds: float, member: str | None = None) -> T:
     """Return the result of `look` as soon as it does not raise NotYet.
 
     After `seconds` raises CheckFailed with `what` and the last reason.

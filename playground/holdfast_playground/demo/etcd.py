@@ -99,7 +99,7 @@ def member_processes(ips: Sequence[str]) -> dict[str, ProcessRecord]:
             continue
         try:
             words = Path(f"/proc/{facts.pid}/cmdline").read_text().split("\0")
-        except (OSError, UnicodeDecodeError):
+        except OSError, UnicodeDecodeError:
             continue  # the process has ended, or is not one of the demo's etcd members
         options = dict(itertools.pairwise(words))
         if Path(words[0]).name == "etcd" and options.get("--advertise-client-urls") in urls:

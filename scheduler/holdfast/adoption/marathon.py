@@ -161,7 +161,7 @@ def _netrc_login(host: str) -> HTTPBasicAuth | None:
     """
     try:
         entries = netrc.netrc(os.path.expanduser(os.environ.get("NETRC", "~/.netrc"))).hosts
-    except (OSError, ValueError, netrc.NetrcParseError):
+    except OSError, ValueError, netrc.NetrcParseError:
         return None
     if host not in entries:
         return None

@@ -45,7 +45,7 @@ class Message:
             self._bytes[field].append(data[position : position + length])
             position += length
 
-    def all(self, *path: int) -> list["Message"]:
+    def all(self, *path: int) -> list[Message]:
         """Return every nested message at the path. Each field on the way may be repeated."""
         if not path:
             return [self]

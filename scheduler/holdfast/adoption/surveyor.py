@@ -12,7 +12,6 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from functools import partial
-from typing import TypeVar
 from urllib.parse import urlsplit
 
 import requests
@@ -48,8 +47,6 @@ _REQUEST_ERRORS = (
     requests.RequestException,
 )
 """The errors of failed requests. Their messages can be shown to the operator as they are."""
-
-T = TypeVar("T")
 
 
 def why_invalid_source(url: str) -> str | None:
@@ -170,7 +167,7 @@ class Surveyor:
             return dict(zip(unique_ids, threads.map(read_agent, unique_ids), strict=True))
 
 
-def _result_or_error(request: Callable[[], T]) -> T | str:
+def _result_or_error[T](request: Callable[[], T]) -> T | str:
     """Run the request. Return its result, or a message if it fails or its response is malformed."""
     try:
         return request()

@@ -5,16 +5,12 @@ import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from difflib import get_close_matches
-from typing import Annotated, Any, TypeVar, get_args, get_origin, get_type_hints
+from typing import Annotated, Any, TypedDict, get_args, get_origin, get_type_hints
 
 import orjson
 from fastapi import APIRouter, Request, Response
 from fastapi.responses import StreamingResponse
 from starlette.exceptions import HTTPException
-from typing_extensions import TypedDict  # pydantic needs this one before Python 3.12
-
-T = TypeVar("T")
-
 
 INDENTED = orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE
 """Answers are indented, because people read them with curl, too."""
@@ -116,7 +112,7 @@ def need(kind: str, name: str, known: Collection[str]) -> None:
         raise Unknown(kind, name, known)
 
 
-def look_up(kind: str, name: str, known: Mapping[str, T]) -> T:
+def look_up[T](kind: str, name: str, known: Mapping[str, T]) -> T:
     """Return the value of `name`. Raises Unknown."""
     need(kind, name, known)
     return known[name]

@@ -78,9 +78,9 @@ class FrameworkSource(Protocol):
 
     def post(self, event: Event) -> None: ...
 
-    def command(self, command: Command) -> "Future[Reply]": ...
+    def command(self, command: Command) -> Future[Reply]: ...
 
-    def order(self, make: Callable[[str], AnyCommand]) -> "Future[Reply]": ...
+    def order(self, make: Callable[[str], AnyCommand]) -> Future[Reply]: ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,7 +161,7 @@ class Context:
         turn, so that commands are answered meanwhile, and readers cannot outnumber the engine."""
         return await asyncio.wrap_future((thread or self.reader).submit(copy_context().run, work))
 
-    def send(self, command: Command, service: str = "") -> "Future[Reply]":
+    def send(self, command: Command, service: str = "") -> Future[Reply]:
         """Send a command to the service of the request, or to one of `views`."""
         name = service if self.service is None else self.service
         return self.source.command(replace(command, by=caller.get(), service=name))
@@ -186,7 +186,7 @@ async def context_of(connection: HTTPConnection) -> Context:
 Current = Annotated[Context, Depends(context_of)]
 
 
-async def answered(future: "Future[Reply]", command: str, seconds: float) -> Answer:
+async def answered(future: Future[Reply], command: str, seconds: float) -> Answer:
     """Return the answer to a command, with messages. Raises Unanswered after `seconds`.
 
     The future is never cancelled, because the engine may be about to answer it.
@@ -194,7 +194,7 @@ async def answered(future: "Future[Reply]", command: str, seconds: float) -> Ans
     loop = asyncio.get_running_loop()
     done = asyncio.Event()
 
-    def tell(_future: "Future[Reply]") -> None:
+    def tell(_future: Future[Reply]) -> None:
         # After the event loop is closed nobody waits any more.
         with contextlib.suppress(RuntimeError):
             loop.call_soon_threadsafe(done.set)

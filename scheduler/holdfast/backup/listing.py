@@ -285,7 +285,7 @@ def _further(reading: Reading, known: Collection[str]) -> Iterator[str]:
         yield from (backup_folder(reading.service, f"{pod}-{n}", name) for n in range(count))
 
 
-def _in_parallel(
+def _in_parallel[T](
     work: Callable[[str], T], items: Sequence[str], threads: int, deadline: float | None = None
 ) -> Mapping[str, T]:
     """Return what is done by the deadline. A thread that hangs does not keep the process alive."""

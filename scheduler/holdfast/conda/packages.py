@@ -25,7 +25,7 @@ class Package(NamedTuple):
     license: str
 
     @classmethod
-    def parse(cls, line: str) -> "Package":
+    def parse(cls, line: str) -> Package:
         """Read a line that `solve` has returned."""
         return cls(*line.split(" ", 2))
 

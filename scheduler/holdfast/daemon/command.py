@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import fields, replace
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 import structlog
@@ -88,8 +88,6 @@ from holdfast.storage.catalog import Catalog
 from holdfast.storage.classes import BadClasses
 from holdfast.zookeeper.client import ZkAddress, ZkAddressError, new_client, parse_zk_address
 from holdfast.zookeeper.settings import OPEN_RECORDS, ZkSettings, ZkSettingsError
-
-S = TypeVar("S", ApiSettings, MesosSettings, SecretSettings, ZkSettings)
 
 log = structlog.get_logger("holdfast")
 
@@ -291,7 +289,9 @@ def _uninstalls(value: str | None) -> bool:
     return value is not None
 
 
-def taken(settings: type[S], given: dict[str, Any]) -> S:
+def taken[S: (ApiSettings, MesosSettings, SecretSettings, ZkSettings)](
+    settings: type[S], given: dict[str, Any]
+) -> S:
     """Return the settings that are among the options, and remove them there."""
     return settings(**{field.name: given.pop(field.name) for field in fields(settings)})
 

@@ -224,7 +224,7 @@ def _build_api(leader: Leader) -> None:
         raise
 
 
-def _metrics(leader: Leader, engine: Engine) -> Iterator[tuple[str, "MetricsBody"]]:
+def _metrics(leader: Leader, engine: Engine) -> Iterator[tuple[str, MetricsBody]]:
     """Yield the metrics of each service with its name; a single service has the name ""."""
     from holdfast.api.dcos.codahale import metrics_body  # it imports FastAPI
 

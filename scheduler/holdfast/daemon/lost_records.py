@@ -86,7 +86,7 @@ class LostRecords:
             f" restarted, and no volume is given up: {option}{listed}"
         )
 
-    def _made(self) -> "Rebuilt":
+    def _made(self) -> Rebuilt:
         from holdfast.rebuild.framework import rebuild, rebuild_many
 
         options = self.options
@@ -106,14 +106,14 @@ class LostRecords:
         )
         return rebuild_many(self.framework.name, services, self._cluster(), time.time(), choices)
 
-    def _cluster(self) -> "Cluster":
+    def _cluster(self) -> Cluster:
         master = self.detector.detect(None, LEADER_SECONDS)
         if master is None:
             raise CannotRebuild("no Mesos master was found")
         return _ask_cluster(self.access, master.url)
 
 
-def _ask_cluster(access: Access, url: str) -> "Cluster":
+def _ask_cluster(access: Access, url: str) -> Cluster:
     from holdfast.rebuild.cluster import parse_cluster
 
     with access.session(url) as session:

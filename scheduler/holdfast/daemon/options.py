@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -89,10 +89,7 @@ class MarathonUrl(click.ParamType[str]):
         return value
 
 
-F = TypeVar("F", bound=Callable[..., Any])
-
-
-def multi_options(command: F) -> F:
+def multi_options[F: Callable[..., Any]](command: F) -> F:
     """Return the command with the options for definitions that are sent to the API, above all
     those of a framework of many services."""
     for decorate in (

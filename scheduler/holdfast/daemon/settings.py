@@ -54,7 +54,7 @@ class BadSettings(Exception):
     `usable` are the settings without those variables, and None if one of them is essential.
     """
 
-    def __init__(self, problems: tuple[str, ...], usable: "Settings | None") -> None:
+    def __init__(self, problems: tuple[str, ...], usable: Settings | None) -> None:
         super().__init__("; ".join(problems))
         self.problems, self.usable = problems, usable
 
@@ -170,7 +170,7 @@ def read_settings(environment: Mapping[str, str]) -> Settings:
     return settings
 
 
-def _removal_timeout(read: "_Reader") -> float | None:
+def _removal_timeout(read: _Reader) -> float | None:
     """An invalid value counts as none, so that no volume is given up because of it."""
     if not read.text("SERVICE_REMOVAL_TIMEOUT_S"):
         return None
@@ -182,7 +182,7 @@ def ignored(environment: Mapping[str, str]) -> dict[str, str]:
     return {name: why for name, why in IGNORED.items() if name in environment}
 
 
-def _core_settings(read: "_Reader") -> CoreSettings:
+def _core_settings(read: _Reader) -> CoreSettings:
     # Read even if unused, so that errors are reported now.
     asked = CrashBackoff(
         first=read.number("FRAMEWORK_INITIAL_BACKOFF", 60.0, SECONDS, above=0.0),
@@ -200,7 +200,7 @@ def _core_settings(read: "_Reader") -> CoreSettings:
     )
 
 
-def _statsd(read: "_Reader") -> StatsdTarget | None:
+def _statsd(read: _Reader) -> StatsdTarget | None:
     host, port = read.text("STATSD_UDP_HOST"), read.whole("STATSD_UDP_PORT", 1, 65535)
     interval = read.number("STATSD_POLL_INTERVAL_S", 10.0, SECONDS, above=0.0)
     if bool(host) != bool(read.text("STATSD_UDP_PORT")):
@@ -208,7 +208,7 @@ def _statsd(read: "_Reader") -> StatsdTarget | None:
     return StatsdTarget(host, port, interval) if host and port else None
 
 
-def _group_role(read: "_Reader") -> str | None:
+def _group_role(read: _Reader) -> str | None:
     """Return the role of the Marathon group, if DC/OS requires it for the service
     (SchedulerConfig).
 

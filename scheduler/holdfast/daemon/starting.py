@@ -92,7 +92,7 @@ def _start_of(announcement: Mapping[str, Any], since: float) -> SchedulerStart |
             start = replace(start, yaml=yaml, variables=variables)
         if "images" in announcement:
             start = replace(start, images=_IMAGES.from_json(announcement["images"]))
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return None
     return start if config_id(start.definition) == announcement.get("config") else None
 
@@ -171,7 +171,7 @@ def stored_service(
             return None
         record = read(start_path(scheduler))
         return from_json(stored), start_from_json(record) if record else None
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return None
 
 

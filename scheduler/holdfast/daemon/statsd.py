@@ -28,7 +28,7 @@ _SEPARATORS = re.compile(r"[:|\x00-\x1f]")
 """Of the protocol. The name of a plan can contain them."""
 
 
-def lines(metrics: "MetricsBody", service: str = "") -> Iterator[str]:
+def lines(metrics: MetricsBody, service: str = "") -> Iterator[str]:
     """Yield the metrics as gauges of StatsD, several for a timer, with the `service` as a tag."""
     tag = f"|#service:{service}" if service else ""
     for name, gauge in metrics["gauges"].items():
@@ -45,7 +45,7 @@ class Reporter:
     """Sends the metrics from a separate thread until it is stopped."""
 
     def __init__(
-        self, target: StatsdTarget, metrics: Callable[[], Iterable[tuple[str, "MetricsBody"]]]
+        self, target: StatsdTarget, metrics: Callable[[], Iterable[tuple[str, MetricsBody]]]
     ) -> None:
         """`metrics` returns those of each service by name, or under "" for a single one."""
         self._target = target

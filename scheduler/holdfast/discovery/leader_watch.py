@@ -16,6 +16,7 @@ import requests
 import structlog
 from requests.adapters import HTTPAdapter
 
+from holdfast import private_authorities
 from holdfast.core.events import RoleAnswered
 from holdfast.core.records.addresses import address_variables, variables_of_instance
 from holdfast.core.records.task_records import Task
@@ -306,6 +307,7 @@ class _Trusting(HTTPAdapter):
     """Also trusts the authorities whose certificates are given in PEM form."""
 
     def __init__(self, trusted: str) -> None:
+        private_authorities.accept()
         self._context = ssl.create_default_context()
         if trusted:
             self._context.load_verify_locations(cadata=trusted)

@@ -176,6 +176,7 @@ def _tar_options() -> str | None:
 def post(url: str, facts: Facts) -> None:
     """Send the facts. They are no secret, so an untrusted certificate is one more fact."""
     context = ssl.create_default_context()
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
     if not facts.trusts_scheduler:
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     handlers = urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)

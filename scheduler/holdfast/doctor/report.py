@@ -100,4 +100,4 @@ def _published(fields: list[tuple[str, object]]) -> Json:
 
 def _table(rows: list[tuple[str, ...]]) -> Iterator[str]:
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return (printable("  ".join(map(str.ljust, row, widths)).rstrip()) for row in rows)
+    return (printable("  ".join(map(str.ljust, row, widths, strict=True)).rstrip()) for row in rows)

@@ -132,7 +132,7 @@ class FaultCommands:
         self,
         id_: str,
         connection: socket.socket,
-        process: "subprocess.Popen[bytes] | None",
+        process: subprocess.Popen[bytes] | None,
         begins: bool,
     ) -> None:
         def until_it_ends() -> None:

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from functools import partial
 from queue import SimpleQueue
-from typing import Any, Generic, TypeVar
+from typing import Any, TypeVar
 
 import structlog
 
@@ -21,8 +21,6 @@ AT_ONCE = 4
 
 log = structlog.get_logger("holdfast.engine.background")
 
-Request = TypeVar("Request")
-Response = TypeVar("Response")
 Result = TypeVar("Result")
 
 
@@ -34,7 +32,7 @@ class DaemonThread(Executor):
         """The submitted functions, each with the future for its result."""
         threading.Thread(target=self._run, name=name, daemon=True).start()
 
-    def submit(self, fn: Callable[..., Result], /, *args: Any, **kwargs: Any) -> "Future[Result]":
+    def submit(self, fn: Callable[..., Result], /, *args: Any, **kwargs: Any) -> Future[Result]:
         future: Future[Result] = Future()
         self._queue.put((future, partial(fn, *args, **kwargs)))
         return future
@@ -44,7 +42,7 @@ class DaemonThread(Executor):
             self._run_one(*self._queue.get())
 
     @staticmethod
-    def _run_one(future: "Future[Any]", work: Callable[[], Any]) -> None:
+    def _run_one(future: Future[Any], work: Callable[[], Any]) -> None:
         if future.set_running_or_notify_cancel():
             try:
                 future.set_result(work())
@@ -52,7 +50,7 @@ class DaemonThread(Executor):
                 future.set_exception(error)
 
 
-class Asker(ABC, Generic[Request, Response]):
+class Asker[Request, Response](ABC):
     """The base of classes that run one kind of the core's requests in a thread pool.
 
     Each request (`question`) results in exactly one posted event, even after an exception, unless

@@ -132,7 +132,7 @@ def environment(variables: Mapping[str, str]) -> dict[str, str]:
 
 
 def _wait_and_kill_group(
-    process: "subprocess.Popen[bytes]",
+    process: subprocess.Popen[bytes],
     stopped: threading.Event,
     seconds: float,
     detect_leftovers: bool,
@@ -183,6 +183,6 @@ def _has_other_members(group_id: int) -> bool:
     return False
 
 
-def _has_ended(process: "subprocess.Popen[bytes]") -> bool:
+def _has_ended(process: subprocess.Popen[bytes]) -> bool:
     """Return whether the process has ended, without reaping it."""
     return os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None

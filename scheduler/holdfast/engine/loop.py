@@ -137,7 +137,7 @@ class _UnstoredStep:
     """
 
     step: _Step
-    commit: "Future[None]"
+    commit: Future[None]
 
 
 class Engine:
@@ -224,11 +224,11 @@ class Engine:
         """Queue an executor's periodic report, which begins no step by itself. This may block."""
         self._inbox.reported(report)
 
-    def command(self, command: cmd.Command) -> "Future[ef.Reply]":
+    def command(self, command: cmd.Command) -> Future[ef.Reply]:
         """Queue an operator's command. The future gets the reply once the records are stored."""
         return self.order(lambda command_id: replace(command, id=command_id))
 
-    def order(self, make: Callable[[str], cmd.AnyCommand]) -> "Future[ef.Reply]":
+    def order(self, make: Callable[[str], cmd.AnyCommand]) -> Future[ef.Reply]:
         """Queue the command that `make` builds from a new id, and return the future of its reply.
 
         The API calls this method directly for commands that are no `Command`, such as updates.

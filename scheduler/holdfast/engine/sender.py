@@ -90,7 +90,7 @@ class _QueuedStep:
     """Whether one of the calls reconciles all tasks."""
     is_awaited: bool
     """False if the calls only request an echo. The engine does not wait for such a step."""
-    results: "Future[_CallsWithResults]" = field(init=False)
+    results: Future[_CallsWithResults] = field(init=False)
 
 
 class Sender:
@@ -168,7 +168,7 @@ class Sender:
         self._record_results(results)
 
     def queue(
-        self, thread: Executor, calls: Sequence[Outgoing], commit: "Future[None] | None" = None
+        self, thread: Executor, calls: Sequence[Outgoing], commit: Future[None] | None = None
     ) -> None:
         """Let `thread`, an executor with one thread, send the calls of a step.
 
@@ -315,7 +315,7 @@ def _has_failed(call: Outgoing, result: CallResult) -> bool:
     return result.outcome is not CallOutcome.SENT and not isinstance(call, ef.Ack)
 
 
-def _has_succeeded(step_results: "Future[_CallsWithResults]") -> bool:
+def _has_succeeded(step_results: Future[_CallsWithResults]) -> bool:
     """Return whether all calls of a finished step were sent."""
     if step_results.cancelled() or step_results.exception() is not None:
         return False

@@ -35,7 +35,7 @@ def ask_agents(detector: LeaderDetector, access: Access, agent_access: Access) -
         try:
             with agent_access.session(url) as session:
                 told = within(SECONDS, lambda: AgentApi(session, url).call("GET_FLAGS", None))
-        except (Missing, NoAnswer, requests.Timeout):
+        except Missing, NoAnswer, requests.Timeout:
             return {}
         return {flag["name"]: flag.get("value", "") for flag in told.get("flags", ())}
 

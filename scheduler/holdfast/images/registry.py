@@ -61,7 +61,7 @@ def json_object(content: bytes) -> dict[str, Any]:
     """Return the JSON object in `content`; an empty one if it is anything else."""
     try:
         value = json.loads(content)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return value if isinstance(value, dict) else {}
 

@@ -69,7 +69,7 @@ class Scans:
             if is_idle or age > MAX_AGE_SECONDS:
                 del self._scans[key]
 
-    def _scan(self, scanner: Scanner, image: str, result: "Future[_Result]") -> None:
+    def _scan(self, scanner: Scanner, image: str, result: Future[_Result]) -> None:
         why = "the scanner gave no result; see the scheduler's log"
         try:
             with self._turn:

@@ -38,7 +38,7 @@ class ListNode:
     """A sequence."""
 
     line: int
-    items: "Sequence[Node]"
+    items: Sequence[Node]
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +46,7 @@ class MapNode:
     """A mapping in the order of the file; `lines` has the line of each key."""
 
     line: int
-    entries: "Mapping[str, Node]"
+    entries: Mapping[str, Node]
     lines: Mapping[str, int]
 
 
@@ -95,7 +95,7 @@ def parse(text: str, lines: Sequence[int], report: Report, limit: Limit) -> Node
     return best.root
 
 
-def _reach(reader: "_Reader") -> tuple[int, ...]:
+def _reach(reader: _Reader) -> tuple[int, ...]:
     """Return how far a parser came."""
     return (0, reader.fault.line, reader.fault.column) if reader.fault else (1,)
 
@@ -120,7 +120,7 @@ class _Reader:
         self.fault: Fault | None = None
         self.stopped = False
 
-    def read(self) -> "_Reader":
+    def read(self) -> _Reader:
         """Set `root`, or else `fault` or `stopped`."""
         try:
             self.root = self._document()
@@ -258,7 +258,7 @@ class _Reader:
             return key
         return None
 
-    def _grow(self, by: "_Size", line: int, path: str) -> None:
+    def _grow(self, by: _Size, line: int, path: str) -> None:
         self._size = self._size.plus(by)
         limit = self._limit
         if self._size.values > limit.values or self._size.characters > limit.characters:
@@ -281,10 +281,10 @@ class _Size(NamedTuple):
     values: int = 0
     characters: int = 0
 
-    def plus(self, other: "_Size") -> "_Size":
+    def plus(self, other: _Size) -> _Size:
         return _Size(self.values + other.values, self.characters + other.characters)
 
-    def minus(self, other: "_Size") -> "_Size":
+    def minus(self, other: _Size) -> _Size:
         return _Size(self.values - other.values, self.characters - other.characters)
 
 

@@ -30,7 +30,7 @@ class Keys:
         extends = folded(key).startswith(tuple(f"{each}-" for each in self.allowed))
         return key in self.ignored or not (extends or closest(key, self.allowed, _MISSPELT))
 
-    def advice(self, key: str, places: "Mapping[str, Keys]") -> str:
+    def advice(self, key: str, places: Mapping[str, Keys]) -> str:
         """Return what to do about an unknown key, with a final mark; "" if nothing is known.
 
         `places` are all mappings of the file, by their names in messages, such as "in a pod".

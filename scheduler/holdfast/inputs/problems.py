@@ -67,7 +67,7 @@ class Report:
     """
 
     source: str
-    places: "Mapping[str, Keys]" = field(default_factory=dict)
+    places: Mapping[str, Keys] = field(default_factory=dict)
     has_secrets: bool = False
     in_use: bool = False
     converted: dict[tuple[int, str], str] = field(default_factory=dict)

@@ -247,7 +247,7 @@ class Section:
             else:
                 self.unexpected(entry, "a text")
 
-    def sections(self, key: str, keys: Keys) -> "Iterator[Section]":
+    def sections(self, key: str, keys: Keys) -> Iterator[Section]:
         """Return the mappings in an optional list."""
         for entry in self.items(key, "mappings"):
             section = open_section(entry, keys, self.report)
@@ -290,7 +290,7 @@ class Section:
             found += f"; {_ONE_TEXT}"
         self.report.error(entry.line, entry.path, f"expected {expected}, found {found}")
 
-    def child(self, key: str, keys: Keys) -> "Section | None":
+    def child(self, key: str, keys: Keys) -> Section | None:
         """Return the mapping under `key`; None if it is missing or not a mapping."""
         if not self.has(key):
             return None

@@ -169,7 +169,7 @@ class _Lent:
     def __init__(self, stream: io.BufferedReader) -> None:
         self.read, self.readline, self.readinto = stream.read, stream.readline, stream.readinto
 
-    def makefile(self, mode: str) -> "_Lent":
+    def makefile(self, mode: str) -> _Lent:
         return self
 
     def close(self) -> None:

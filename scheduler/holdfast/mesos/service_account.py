@@ -70,7 +70,7 @@ def parse_credential(text: str) -> Credential:
     credential = Credential(given["uid"], given["private_key"], login)
     try:
         _signed(credential, 0)
-    except (ValueError, TypeError, jwt.PyJWTError):
+    except ValueError, TypeError, jwt.PyJWTError:
         raise CredentialError("expected an RSA key in PEM form as 'private_key'") from None
     return credential
 

@@ -151,7 +151,7 @@ def read_reason(response: requests.Response) -> str:
     """
     try:
         text = response.raw.read(_REASON_BYTES, decode_content=True).decode(errors="replace")
-    except (urllib3.exceptions.HTTPError, OSError):
+    except urllib3.exceptions.HTTPError, OSError:
         return "(its reason could not be read)"
     return text.strip() or response.reason or "(no reason given)"
 

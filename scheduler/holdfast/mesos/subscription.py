@@ -31,7 +31,7 @@ class Subscription:
         url: str,
         stream_id: str,
         framework_id: str,
-        stale: Callable[["Subscription", str], None],
+        stale: Callable[[Subscription, str], None],
         heartbeat_seconds: float | None,
     ) -> None:
         self._channel, self._stream_id, self._stale = channel, stream_id, stale

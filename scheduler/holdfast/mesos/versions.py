@@ -93,7 +93,7 @@ class Feature:
         found = {Component.MASTER: master, Component.AGENT: agent}
         return {each: found[each] for each in self.needed_by if self.is_newer_than(found[each])}
 
-    def sent_by_executor(self) -> "Feature":
+    def sent_by_executor(self) -> Feature:
         """Return this feature for a call from the executor to its agent, which no master parses."""
         return replace(self, needed_by=AGENT)
 

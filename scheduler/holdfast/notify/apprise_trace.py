@@ -15,6 +15,7 @@ from urllib.parse import urljoin, urlsplit
 
 import requests
 
+from holdfast import private_authorities
 from holdfast.http_session import PIECE_BYTES, Answer, Origin, is_loopback, origin_of, trusted
 from holdfast.notify.failures import (
     CORRECT,
@@ -37,7 +38,7 @@ _RECIPIENT = re.compile(
 )
 _NOT_OK = re.compile(rb'"ok"\s*:\s*false')
 _NO_CHANNEL = re.compile("is_archived|channel_not_found|not_in_channel")
-_current: ContextVar["Trace | None"] = ContextVar("apprise_trace", default=None)
+_current: ContextVar[Trace | None] = ContextVar("apprise_trace", default=None)
 
 
 class Trace:
@@ -151,6 +152,7 @@ class _Log(logging.Handler):
 
 @functools.cache
 def _install() -> None:
+    private_authorities.accept()
     logger = logging.getLogger("apprise")
     logger.propagate = False
     logger.setLevel(logging.DEBUG)

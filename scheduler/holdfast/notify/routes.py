@@ -229,7 +229,7 @@ def _secret(section: Section, key: str, text: str) -> bytes | None:
     """Return the key that signs, in the form of Standard Webhooks."""
     try:
         secret = base64.b64decode(text.removeprefix(SECRET_PREFIX), validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         secret = b""
     if text and len(secret) < LEAST_SECRET:
         section.error(

@@ -37,7 +37,7 @@ class Subject(NamedTuple):
         return self.name.partition(" ")[0].partition(":")[0] if is_named else ""
 
     @property
-    def whole(self) -> "Subject":
+    def whole(self) -> Subject:
         """The subject of all warnings, for a single one; otherwise itself."""
         return self._replace(name=f"{self.code} {self.label}") if self.code else self
 

@@ -32,7 +32,7 @@ class Choices:
     prefix: str = ""
     adopts: bool = False
 
-    def of_service(self, service: str) -> "Choices":
+    def of_service(self, service: str) -> Choices:
         """Return those for one of many services, whose instances are named SERVICE/POD."""
         parts = (name.rpartition("/") for name in self.lost)
         lost = [pod for owner, _, pod in parts if owner.strip("/") == service.strip("/")]

@@ -67,7 +67,7 @@ class Holding:
         """The option that makes its instance continue with it."""
         return f"--rebuild-use {min(self.volumes, default=self.id)}"
 
-    def is_beside(self, other: "Holding") -> bool:
+    def is_beside(self, other: Holding) -> bool:
         """Return whether both can be parts of one reservation."""
         return (self.agent.id, self.framework_id) == (other.agent.id, other.framework_id)
 
@@ -79,7 +79,7 @@ class Holding:
             return self.id in task.reservations
         return self.is_whole and task.agent_id == self.agent.id
 
-    def with_volumes(self, others: Iterable["Holding"]) -> "Holding":
+    def with_volumes(self, others: Iterable[Holding]) -> Holding:
         """Return the reservation with these loose volumes as parts of it."""
         more = tuple(resource for other in others for resource in other.resources)
         return replace(self, resources=(*self.resources, *more), loose=False)

@@ -34,7 +34,7 @@ holdfast_prepare() {
 # Prefers the agent's Python, because tasks cannot change its files.
 holdfast_find_python() {
     local name
-    for name in python3 python3.14 python3.13 python3.12 python3.11 python3.10 python3.9 python3.8; do
+    for name in python3 python3.15 python3.14 python3.13 python3.12 python3.11 python3.10 python3.9 python3.8; do
         command -v $name >/dev/null || continue
         $name -IS -c 'import sys, _ctypes; sys.exit(sys.version_info < (3, 8))' 2>/dev/null || continue
         holdfast_python=$(command -v $name)

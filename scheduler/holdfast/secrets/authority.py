@@ -229,7 +229,7 @@ def from_record(record: Mapping[str, Any], passwords: Sequence[str]) -> tuple[Au
     for password in passwords:
         try:
             serialization.load_pem_private_key(key, password.encode())
-        except (ValueError, UnsupportedAlgorithm):
+        except ValueError, UnsupportedAlgorithm:
             continue
         return from_pem(certificates, key, where, password), password
     raise AuthorityError(
@@ -249,7 +249,7 @@ def is_root(certificate: x509.Certificate) -> bool:
 def _signed(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
     try:
         certificate.verify_directly_issued_by(issuer)
-    except (ValueError, TypeError, InvalidSignature):
+    except ValueError, TypeError, InvalidSignature:
         return False
     return True
 

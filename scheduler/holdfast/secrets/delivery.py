@@ -108,7 +108,7 @@ class Delivery:
     def __init__(
         self,
         store: SecretStore | None,
-        authority: "Authority | OwnAuthority | None",
+        authority: Authority | OwnAuthority | None,
         clock: Callable[[], datetime.datetime] = _now,
         repositories: Mapping[str, RepositoryAccess] = MappingProxyType({}),
         keyring: Keyring | None = None,
@@ -139,13 +139,13 @@ class Delivery:
         return self._mask.message(text)
 
     @cached_property
-    def _transfer_keys(self) -> "TransferKeys":
+    def _transfer_keys(self) -> TransferKeys:
         from holdfast.secrets.transfer_keys import TransferKeys
 
         return TransferKeys()
 
     @property
-    def _authority(self) -> "Authority | None":
+    def _authority(self) -> Authority | None:
         return self._own.in_force if self._own else self._given
 
     def roots(self) -> str:
@@ -182,7 +182,7 @@ class Delivery:
         signer = self._authority.signer if self._authority else None
         return replace(found, certificates=self._no_certificates(), signer=signer)
 
-    def _look(self, wanted: PodSecrets, known: "_Looked | None") -> "_Looked":
+    def _look(self, wanted: PodSecrets, known: _Looked | None) -> _Looked:
         """Build the secrets of a pod as for a launch, unless nothing changed since `known`."""
         if self._store is None:
             return _Looked((), NO_OWN_SECRETS if wanted.is_task_specific else "")
@@ -230,7 +230,7 @@ class Delivery:
         return {**operation, "launch": {"task_infos": infos}}
 
     def _filled(
-        self, info: Mapping[str, Any], task_keys: "dict[str, RSAPrivateKey]"
+        self, info: Mapping[str, Any], task_keys: dict[str, RSAPrivateKey]
     ) -> Mapping[str, Any]:
         if isinstance(info["data"], Complete):
             return info
@@ -342,7 +342,7 @@ class Delivery:
         return secret._replace(content=content)
 
     def _certificates(
-        self, launch: TaskLaunch, task_keys: "dict[str, RSAPrivateKey]"
+        self, launch: TaskLaunch, task_keys: dict[str, RSAPrivateKey]
     ) -> Iterator[Secret]:
         """Yield the files of a task's certificates. New keys are added to `task_keys`, by name."""
         for wanted in launch.certificates:

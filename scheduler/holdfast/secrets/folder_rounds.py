@@ -40,12 +40,12 @@ Result = Read | Written
 class Rounds:
     """Does each round at once, in the caller's thread."""
 
-    def begin(self, work: Callable[[], Result]) -> "Future[Result]":
+    def begin(self, work: Callable[[], Result]) -> Future[Result]:
         done: Future[Result] = Future()
         done.set_result(work())
         return done
 
-    def wait(self, round_: "Future[Result]") -> None:
+    def wait(self, round_: Future[Result]) -> None:
         """Give the last round the rest of its time."""
 
 
@@ -55,7 +55,7 @@ class RoundsAside(Rounds):
     def __init__(self, patience: float = PATIENCE_SECONDS) -> None:
         self._patience, self._until = patience, 0.0
 
-    def begin(self, work: Callable[[], Result]) -> "Future[Result]":
+    def begin(self, work: Callable[[], Result]) -> Future[Result]:
         round_: Future[Result] = Future()
 
         def run() -> None:
@@ -68,7 +68,7 @@ class RoundsAside(Rounds):
         threading.Thread(target=run, name="folder of keys", daemon=True).start()
         return round_
 
-    def wait(self, round_: "Future[Result]") -> None:
+    def wait(self, round_: Future[Result]) -> None:
         wait([round_], max(0.0, self._until - time.monotonic()))
 
 

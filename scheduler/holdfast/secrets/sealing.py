@@ -75,7 +75,7 @@ def unsealed(text: str, volume_id: str, state_keys: Sequence[str]) -> tuple[byte
             raw = base64.b64decode(text, validate=True)
             cipher = _cipher(volume_id, state_key)
             return cipher.decrypt(raw[:_NONCE_BYTES], raw[_NONCE_BYTES:], None), state_key
-        except (InvalidTag, ValueError):
+        except InvalidTag, ValueError:
             continue
     return None
 

@@ -207,7 +207,7 @@ class SecretSettings:
 
     def _authority(
         self, name: str, record: Record | None, store: Store, environment: Mapping[str, str]
-    ) -> "Authority | OwnAuthority | None":
+    ) -> Authority | OwnAuthority | None:
         if self.tls_ca_certificate and self.tls_ca_key:
             from holdfast.secrets import authority
 

@@ -57,7 +57,7 @@ def _kept(old: Any, new: Any, key: str = "") -> Any:
         names = (field.name for field in fields(new))
         return replace(new, **{n: _kept(getattr(old, n), getattr(new, n), n) for n in names})
     if type(new) is tuple and len(old) == len(new):
-        return tuple(map(_kept, old, new))
+        return tuple(map(_kept, old, new, strict=True))
     if isinstance(new, Mapping):
         return {name: _kept(old.get(name), value) for name, value in new.items()}
     if isinstance(new, float):

@@ -140,7 +140,7 @@ def _beside(read_template: ReadTemplate, folder: str) -> ReadTemplate:
     def read(name: str) -> str:
         try:
             return read_template(name)
-        except (OSError, InputError):
+        except OSError, InputError:
             for start in (f"{folder.rstrip('/')}/", "/"):
                 if name.startswith(start):
                     return read_template(name.removeprefix(start))
@@ -329,7 +329,7 @@ def _json_keys(text: str) -> set[str]:
     """Return the keys if the text is an object of JSON, or a list that begins with one."""
     try:
         value = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return set()
     top = value[0] if isinstance(value, list) and value else value
     return set(top) if isinstance(top, dict) else set()

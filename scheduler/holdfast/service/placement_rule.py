@@ -83,7 +83,7 @@ def _json_rows(text: str) -> list[list[str]]:
             f"invalid JSON ({error.msg} at character {error.pos + 1}): {text}; expected "
             f'[["field", "OPERATOR", "parameter"], ...]{hint}'
         ) from None
-    except (RecursionError, ValueError):  # nested too deeply, or a number with thousands of digits
+    except RecursionError, ValueError:  # nested too deeply, or a number with thousands of digits
         raise PlacementError('is too large; expected [["field", "OPERATOR"], ...]') from None
     nested = [item for item in value if isinstance(item, list)]
     if nested and len(nested) != len(value):

@@ -64,7 +64,7 @@ def unpack(text: str) -> Recipe | None:
         found = _document(text)
         kept = found["kept"] and _SETTINGS.from_json(found["kept"])
         return Recipe(from_json(found["definition"]), found["yaml"], found["environment"], kept)
-    except (KeyError, TypeError, ValueError, zlib.error):
+    except KeyError, TypeError, ValueError, zlib.error:
         return None
 
 
@@ -73,7 +73,7 @@ def unpack_source(text: str) -> tuple[str, Mapping[str, str]] | None:
     try:
         found = _document(text)
         return found["yaml"], found["environment"]
-    except (KeyError, TypeError, ValueError, zlib.error):
+    except KeyError, TypeError, ValueError, zlib.error:
         return None
 
 
@@ -81,7 +81,7 @@ def unpack_undone(text: str) -> Undone | None:
     """Return only `Recipe.undone`, which `unpack` leaves out."""
     try:
         return Undone(*_document(text)["undone"])
-    except (KeyError, TypeError, ValueError, zlib.error):
+    except KeyError, TypeError, ValueError, zlib.error:
         return None
 
 

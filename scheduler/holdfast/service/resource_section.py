@@ -1,7 +1,7 @@
 """Reads the resources of a task or resource set."""
 
 import re
-from typing import Literal, TypeVar
+from typing import Literal
 
 from holdfast.inputs.document import MapNode, Null, Scalar
 from holdfast.inputs.section import Entry, Section, open_section
@@ -29,7 +29,6 @@ _VOLUME_PATH = re.compile(r"[a-zA-Z0-9]+[a-zA-Z0-9_-]*\Z")
 _PROFILE = re.compile(r"[a-zA-Z0-9_.-]{1,128}\Z")
 _ENV_KEY = re.compile(r"[A-Za-z_][A-Za-z0-9_]*\Z")
 _DNS_NAME = re.compile(r"[A-Za-z0-9_]([A-Za-z0-9._-]*[A-Za-z0-9_])?\Z")
-N = TypeVar("N", int, float)
 _DOCKER = (
     "volumes of Docker drivers belong in `external-volumes` of the pod, with `driver-name`, "
     "`volume-name` and `driver-options`. Holdfast does not reserve or manage their data"
@@ -287,7 +286,7 @@ def _limits(section: Section, cpus: float, memory_mb: int) -> LimitsSpec:
     return LimitsSpec(_limit(limits, "cpus", cpus), _limit(limits, "memory", memory_mb))
 
 
-def _limit(limits: Section, key: str, asked: N) -> N | Literal["unlimited"] | None:
+def _limit[N: (int, float)](limits: Section, key: str, asked: N) -> N | Literal["unlimited"] | None:
     text = limits.text(key, "").strip()
     if not text or text == UNLIMITED:
         return UNLIMITED if text else None

@@ -43,7 +43,7 @@ def shown_definition(text: str, environment: Mapping[str, str]) -> ShownDefiniti
         rendered = filled_in(shown.yaml, shown.environment).text
         if all(node.value in ("", NOT_SHOWN) for node in _secret_values(rendered)):
             return shown
-    except (yaml.YAMLError, mustache.TemplateError, RecursionError):
+    except yaml.YAMLError, mustache.TemplateError, RecursionError:
         pass  # for example, a section of Mustache has a part of a line of YAML
     return ShownDefinition(NOT_SHOWN, dict.fromkeys(environment, NOT_SHOWN))
 

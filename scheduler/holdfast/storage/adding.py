@@ -60,7 +60,9 @@ def add_class(
         text = _with_entry(file, known, name, values)
     elif not renew:
         raise NotAdded(f"{file} has the class {name}. To renew its conf and key, add --renew")
-    elif not all(map(_is_file, (known[name].conf, known[name].keyring), own.values())):
+    elif not all(
+        map(_is_file, (known[name].conf, known[name].keyring), own.values(), strict=False)
+    ):
         raise NotAdded(f"the class {name} uses other files than {own['conf']}. Change those")
     has_changed = False
     if name in known:

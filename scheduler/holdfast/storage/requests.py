@@ -76,7 +76,7 @@ def _run(asked: bytes, seconds: float, stopped: threading.Event) -> dict[str, ob
 
 
 def _output_of(
-    process: "subprocess.Popen[bytes]", seconds: float, stopped: threading.Event
+    process: subprocess.Popen[bytes], seconds: float, stopped: threading.Event
 ) -> tuple[bytes, bytes]:
     deadline = time.monotonic() + seconds
     while not stopped.is_set() and time.monotonic() < deadline:

@@ -34,6 +34,7 @@ from kazoo.protocol.states import KeeperState
 from kazoo.retry import KazooRetry
 from kazoo.security import ACL, make_digest_acl
 
+from holdfast import private_authorities
 from holdfast.netloc import netloc
 from holdfast.zookeeper.multi_read import MultiRead
 
@@ -78,6 +79,7 @@ class ZkTls:
         """Return the TLS context. Raises ssl.SSLError or OSError if a file is invalid or
         unreadable.
         """
+        private_authorities.accept()
         context = ssl.create_default_context(cafile=self.ca)
         if self.certificate:
             context.load_cert_chain(self.certificate, self.key)

@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import stat
 import subprocess
 import sys
 import tempfile
@@ -205,16 +206,14 @@ def test_the_command_line(tmp_path: Path) -> None:
     assert not directory.exists()
 
 
-def python_for(user: int | None) -> str:
-    """A Python of at least 3.11 that the user can run."""
-    program = "import sys; sys.exit(sys.version_info < (3, 11))"
-    for python in (sys.executable, "/usr/bin/python3", "/usr/local/bin/python3"):
-        try:
-            subprocess.run([python, "-c", program], check=True, cwd="/", user=user)
-        except (OSError, subprocess.CalledProcessError):
-            continue
+def python_for(user: int | None, home: Path) -> Path:
+    """Return this Python, or a copy of it if the user may not enter its folder."""
+    python = Path(sys.executable).resolve()
+    if user is None or all(folder.stat().st_mode & stat.S_IXOTH for folder in python.parents):
         return python
-    raise AssertionError("no Python 3.11 that an ordinary user can run: install python3")
+    installed = Path(sys.base_prefix).resolve()
+    shutil.copytree(installed, home / "interpreter", symlinks=True)
+    return home / "interpreter" / python.relative_to(installed)
 
 
 def test_an_ordinary_user_can_do_all_this() -> None:
@@ -233,7 +232,7 @@ def test_an_ordinary_user_can_do_all_this() -> None:
             for path in (home, *home.rglob("*")):
                 os.chown(path, user, user)
         directory = home / "cluster"
-        command = [python_for(user), "-c", CLI, "--directory", str(directory)]
+        command = [str(python_for(user, home)), "-c", CLI, "--directory", str(directory)]
         environment = {
             "PATH": os.environ["PATH"],
             "HOME": str(home),

@@ -57,7 +57,7 @@ class Act:
     begin: Callable[[Ground, Random], Begun]
     weight: int = 2
 
-    def beside(self, other: "Act") -> bool:
+    def beside(self, other: Act) -> bool:
         """Whether both may happen at the same time."""
         layers = {self.layer, other.layer}
         if len(layers) == 1:

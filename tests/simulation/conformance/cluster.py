@@ -83,7 +83,7 @@ class Cluster:
             self.world.clock.run_until(self.world.clock.now + seconds)
         assert not self.world.judge.violations, self.world.judge.violations
 
-    def deployed(self) -> "Cluster":
+    def deployed(self) -> Cluster:
         """The same once its deploy plan is complete."""
         self.until(lambda: self.status("deploy") is PlanStatus.COMPLETE)
         return self

@@ -25,7 +25,7 @@ SETTLED_SECONDS = 240.0
 _LOSE_WRITES = (RemedyKind.RETURN, RemedyKind.RESTORE, RemedyKind.ACCEPT, RemedyKind.EMPTY)
 
 
-def send(world: "World", command: od.AnyCommand) -> Future | None:
+def send(world: World, command: od.AnyCommand) -> Future | None:
     """Return the future answer to a command of the API, or None if no scheduler runs."""
     if not world.newest.alive:
         return None
@@ -47,7 +47,7 @@ def send(world: "World", command: od.AnyCommand) -> Future | None:
     return world.order(command.verb, **{name: getattr(command, name) for name in names})
 
 
-def _ways_taken(world: "World", command: od.AnyCommand) -> Iterator[tuple[str, RemedyKind]]:
+def _ways_taken(world: World, command: od.AnyCommand) -> Iterator[tuple[str, RemedyKind]]:
     """Yield each instance for which the command is a way out, with the kind of that way."""
     if isinstance(command, od.DefineService):
         beginnings = ["update rollback "]
@@ -75,7 +75,7 @@ def _ways_taken(world: "World", command: od.AnyCommand) -> Iterator[tuple[str, R
     yield from ways.items()
 
 
-def better_way(world: "World", name: str, way: RemedyKind) -> str:
+def better_way(world: World, name: str, way: RemedyKind) -> str:
     """Return which way would keep more data than that one, or "" if none would."""
     pod = world.newest.view.pods[name]
     if way not in _LOSE_WRITES or pod.restore_source or pod.address_before_restore:
@@ -91,7 +91,7 @@ def better_way(world: "World", name: str, way: RemedyKind) -> str:
     return ""
 
 
-def _is_all_that_is_left(world: "World", volume_id: str) -> bool:
+def _is_all_that_is_left(world: World, volume_id: str) -> bool:
     """Return whether it is the complete copy of a move whose source no machine has any more."""
     view = world.newest.view
     for name, move in view.moves.items():
@@ -104,7 +104,7 @@ def _is_all_that_is_left(world: "World", volume_id: str) -> bool:
     return False
 
 
-def _waits_on_a_running_machine(world: "World", name: str) -> bool:
+def _waits_on_a_running_machine(world: World, name: str) -> bool:
     """Return whether the instance's machine is reported as lost, although it is back."""
     view = world.newest.view
     held = view.pods[name].reservation
@@ -117,13 +117,13 @@ def _waits_on_a_running_machine(world: "World", name: str) -> bool:
     return any(world.holds(each, held) for each in usable)
 
 
-def _peers_that_refill(world: "World", name: str) -> list[str]:
+def _peers_that_refill(world: World, name: str) -> list[str]:
     """Return the instances that serve, if they are enough to fill an empty volume."""
     spec, peers = world.target.pod(type_of(name)), _serving_peers(world, name)
     return peers if spec.min_serving_copies and len(peers) >= spec.min_serving_copies else []
 
 
-def _serving_peers(world: "World", name: str) -> list[str]:
+def _serving_peers(world: World, name: str) -> list[str]:
     """Return the other instances whose servers have run well for a while."""
     spec, view = world.target.pod(type_of(name)), world.newest.view
     servers = {task.name for task in spec.tasks if task.goal is Goal.RUNNING and task.essential}
@@ -154,7 +154,7 @@ def _serving_peers(world: "World", name: str) -> list[str]:
     return peers
 
 
-def _good_backup(world: "World", name: str) -> str:
+def _good_backup(world: World, name: str) -> str:
     """Return a backup of an instance with data of its own, which the scheduler has heard of."""
     if world.backups.is_together:
         return ""

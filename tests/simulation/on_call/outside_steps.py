@@ -23,7 +23,7 @@ _CONDITIONAL = re.compile(r"(If|Once|Only if|After|When|Unless) ")
 class OutsideSteps:
     """The person at the machines of one service."""
 
-    def __init__(self, world: "World") -> None:
+    def __init__(self, world: World) -> None:
         self._world = world
         self._cluster = world.agents[0].world
         self._began: dict[str, float] = {}

@@ -54,7 +54,7 @@ _USERS_OF_MONOTONIC = (polling, move, volumes_command)
 class Terminal:
     """A terminal whose `holdfast` leads to the service of that world."""
 
-    def __init__(self, world: "World", send: Callable[[od.AnyCommand], "Future | None"]) -> None:
+    def __init__(self, world: World, send: Callable[[od.AnyCommand], Future | None]) -> None:
         """`send` hands a command of the API to the scheduler."""
         self._world, self._source = world, _Scheduler(world, send)
         self._typed_at = 0.0
@@ -75,7 +75,7 @@ class Terminal:
         return printed
 
     @contextmanager
-    def _surroundings(self, screen: "_Screen") -> Iterator[None]:
+    def _surroundings(self, screen: _Screen) -> Iterator[None]:
         def now() -> float:
             return self._world.clock.now
 
@@ -151,7 +151,7 @@ class _Screen(io.StringIO):
 class _Scheduler:
     """The newest scheduler, as the API sees an engine."""
 
-    def __init__(self, world: "World", send: Callable[[od.AnyCommand], "Future | None"]) -> None:
+    def __init__(self, world: World, send: Callable[[od.AnyCommand], Future | None]) -> None:
         self._world, self._send = world, send
 
     def __getattr__(self, name: str):

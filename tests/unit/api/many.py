@@ -38,11 +38,11 @@ class ManySource:
         assert service == SERVICE.name
         return self.events
 
-    def command(self, command: od.Command) -> "Future[ef.Reply]":
+    def command(self, command: od.Command) -> Future[ef.Reply]:
         assert command.service == SERVICE.name
         return self._one.command(command)
 
-    def order(self, make: Callable[[str], od.AnyCommand]) -> "Future[ef.Reply]":
+    def order(self, make: Callable[[str], od.AnyCommand]) -> Future[ef.Reply]:
         self.given.append(make("id"))
         future: Future[ef.Reply] = Future()
         future.set_result(reply_with(200, {"message": "added"}))

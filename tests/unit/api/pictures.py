@@ -255,7 +255,7 @@ Reply = Callable[[od.Command], "Future[ef.Reply]"]
 def answered(status: int, **body: str) -> Reply:
     """Replies at once with that status and body."""
 
-    def reply(given: od.Command) -> "Future[ef.Reply]":
+    def reply(given: od.Command) -> Future[ef.Reply]:
         future: Future[ef.Reply] = Future()
         words = " ".join(given.journal_subject())
         future.set_result(reply_with(status, {"message": words, **body}))
@@ -288,7 +288,7 @@ class Source:
         )
         self.events.append(EventLogKind.DECISION, NOW - 10, "declined 2 offers")
 
-    def order(self, make: Callable[[str], AnyCommand]) -> "Future[ef.Reply]":
+    def order(self, make: Callable[[str], AnyCommand]) -> Future[ef.Reply]:
         order = make("id")
         assert isinstance(order, DefineService)
         self.defined.append(order)
@@ -296,7 +296,7 @@ class Source:
         self.futures.append(future)
         return future
 
-    def command(self, given: od.Command) -> "Future[ef.Reply]":
+    def command(self, given: od.Command) -> Future[ef.Reply]:
         self.commands.append(replace(given, by="", service=""))
         self.by.append(given.by)
         future = self.reply(given)

@@ -33,7 +33,7 @@ def client(
     """And the orders that were given."""
     given: list[Given] = []
 
-    def order(command: od.Command) -> "Future[ef.Reply]":
+    def order(command: od.Command) -> Future[ef.Reply]:
         verb, host, name = command.verb, command.target, command.service
         given.append((verb, host, name))
         future: Future[ef.Reply] = Future()

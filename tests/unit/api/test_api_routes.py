@@ -677,7 +677,7 @@ def test_every_error_is_json_with_a_message(
 
 
 def test_a_fault_of_our_own_is_json_with_a_message_too(client: TestClient, source: Source) -> None:
-    def broken(given: od.Command) -> "Future[ef.Reply]":
+    def broken(given: od.Command) -> Future[ef.Reply]:
         raise RuntimeError("the queue is gone")
 
     source.reply = broken

@@ -1,6 +1,5 @@
-"""`/v1/debug/threads` reads the stacks of other threads, which can crash CPython 3.11."""
+"""`/v1/debug/threads` reads the stacks of other threads, which may end meanwhile."""
 
-import gc
 import re
 import subprocess
 import sys
@@ -58,8 +57,3 @@ def test_a_stack_has_the_form_of_a_traceback_with_the_innermost_call_last():
     stack = threads_text().partition("MainThread (daemon=False)\n")[2].partition("\n\n")[0]
     here = rf'  File "{re.escape(__file__)}", line \d+, in test_a_stack\w+\n    stack = threads_'
     assert re.search(rf"(?s)in pytest_pyfunc_call\n.*{here}.*, in threads_text\n", stack)
-
-
-def test_the_collector_is_on_again_afterwards():
-    threads_text()
-    assert gc.isenabled()

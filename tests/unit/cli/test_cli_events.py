@@ -60,7 +60,7 @@ class Followed:
             text=True,
         )
 
-    def __enter__(self) -> "Followed":
+    def __enter__(self) -> Followed:
         return self
 
     def __exit__(self, *_raised: object) -> None:

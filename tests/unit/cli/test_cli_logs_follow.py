@@ -52,7 +52,7 @@ def follow(monkeypatch, capsys):
     seen = ["", ""]
 
     def has_left():
-        seen[:] = map(str.__add__, seen, capsys.readouterr())
+        seen[:] = map(str.__add__, seen, capsys.readouterr(), strict=True)
         return "end" in seen[0]
 
     def run(api):

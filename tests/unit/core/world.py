@@ -368,7 +368,7 @@ class World(Process):
                 if running.to_report and running.info["task_id"]["value"] in agent.tasks:
                     self._report(agent, running, running.to_report.pop(0))
 
-    def settle(self, rounds: int = 12, after: float = 1.0) -> "World":
+    def settle(self, rounds: int = 12, after: float = 1.0) -> World:
         """Enough rounds for everything to come to rest that can."""
         for _ in range(rounds):
             self.round(after)

@@ -22,7 +22,7 @@ def state_of(pid):
     """Return the letter that `ps` shows; "" if the process is gone."""
     try:
         state = Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0]
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return ""
     return state.strip("Z")
 

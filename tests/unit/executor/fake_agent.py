@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable, Mapping
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from holdfast_executor.contract import ARCHIVE_NAME
 from holdfast_executor.contract.launch import TaskLaunch
@@ -27,10 +27,9 @@ from tests.unit.executor.fake_containers import EXECUTOR_CONTAINER, FakeContaine
 
 Message = dict[str, Any]
 DEADLINE = 20.0
-T = TypeVar("T")
 
 
-def eventually(probe: Callable[[], T], what: str, timeout: float = DEADLINE) -> T:
+def eventually[T](probe: Callable[[], T], what: str, timeout: float = DEADLINE) -> T:
     """The first true value of `probe`, within `timeout` seconds."""
     deadline = time.monotonic() + timeout
     while True:

@@ -21,10 +21,10 @@ class Agent:
         self.refuse: Callable[[bytes], None] = lambda answer: None
         self.ended = False
 
-    def stream(self, *_arguments: object) -> "Agent":
+    def stream(self, *_arguments: object) -> Agent:
         return self
 
-    def upload(self, on_answer: Callable[[bytes], None], _on_sent: object) -> "Agent":
+    def upload(self, on_answer: Callable[[bytes], None], _on_sent: object) -> Agent:
         self.refuse = on_answer
         return self
 

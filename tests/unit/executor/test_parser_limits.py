@@ -25,7 +25,7 @@ def parsed(parser, data, size):
         return [
             one for at in range(0, len(data), size) for one in parser.feed(data[at : at + size])
         ]
-    except (StreamError, RecordIOError):
+    except StreamError, RecordIOError:
         return None
 
 

@@ -47,7 +47,7 @@ def holdfast(agent: FakeAgent, executor: RunningExecutor) -> Iterator[Holdfast]:
     app = single_app(source, executors=Executors(call, "localhost", port, False))
     started: list[subprocess.Popen[bytes]] = []
 
-    def start(*arguments: str, **files: Any) -> "subprocess.Popen[bytes]":
+    def start(*arguments: str, **files: Any) -> subprocess.Popen[bytes]:
         command = [sys.executable, "-m", "holdfast_cli.main", "exec", "etcd-0", *arguments]
         pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
         environment = {**os.environ, "HOLDFAST_URL": url, "TERM": "vt100"}

@@ -35,7 +35,7 @@ def test_all_volumes_get_the_key_that_is_asked_for(kind):
     assert encryptions(own) == {EncryptionSpec()}
     assert (encryptions(derived), derived.data_class) == ({EncryptionSpec("a/b")}, "personal")
     assert not refusals(plain, own)
-    assert any(map(pod_changed, plain.pods, own.pods)) == (kind in RESTARTED)
+    assert any(map(pod_changed, plain.pods, own.pods, strict=True)) == (kind in RESTARTED)
 
 
 @pytest.mark.parametrize("archive", [{"WAL_ARCHIVE": "s3://wal/a"}, {"WAL_FOLDER": "/mnt/wal"}])

@@ -34,7 +34,7 @@ def test_a_replaced_server_removes_the_lost_one_and_has_no_vote_at_first(
         def __init__(self, _host: str) -> None:
             pass
 
-        def __enter__(self) -> "Session":
+        def __enter__(self) -> Session:
             return self
 
         def __exit__(self, *_raised: object) -> None:

@@ -73,7 +73,7 @@ def _add_release(release: Path, programs: Sequence[str], folder: Path) -> None:
                         shutil.copyfileobj(file, program)
                     (folder / "bin" / name).chmod(0o755)
                     missing.remove(name)
-    except (tarfile.TarError, EOFError, zlib.error, gzip.BadGzipFile):
+    except tarfile.TarError, EOFError, zlib.error, gzip.BadGzipFile:
         raise tools.BuildError(f"{release} is not a complete tar archive. Get it again.") from None
     if missing:
         lacking = ", ".join(sorted(missing))

@@ -13,7 +13,7 @@ from pydantic import BaseModel, Field, TypeAdapter, ValidationError
 
 from holdfast.conda.packages import Package, solve
 from holdfast_package import tools
-from holdfast_package.runtimes.recipes import PYTHON, RECIPES, Recipe
+from holdfast_package.runtimes.recipes import PATRONI_PYTHON, RECIPES, Recipe
 from holdfast_package.tools import BuildError
 
 FILE = tools.ROOT / "universe-package" / "runtimes.lock.json"
@@ -73,7 +73,7 @@ def _solved(recipe: Recipe, series: str) -> tuple[str, Entry]:
     if recipe.wheels:
         with tempfile.TemporaryDirectory() as folder:
             requires = ["--no-deps", *(wheel.format(series) for wheel in recipe.wheels)]
-            tools.download(Path(folder), PYTHON, tools.LINUX, requires)
+            tools.download(Path(folder), PATRONI_PYTHON, tools.LINUX, requires)
             for wheel in sorted(Path(folder).iterdir()):
                 name, version, _ = wheel.name.split("-", 2)
                 digest = tools.sha256(wheel)

@@ -1,6 +1,7 @@
 """Says where the programs of each runtime come from, and which of their files it has."""
 
 import platform
+import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -8,8 +9,11 @@ from pathlib import Path
 from holdfast_executor.contract.mounts import LENT, LENT_LOADER, LENT_PYTHON
 from holdfast_package import tools
 
-PYTHON = "3.12"
-"""From 3.13 on, Python refuses many private certificate authorities (VERIFY_X509_STRICT)."""
+PYTHON = (tools.ROOT / ".python-version").read_text().strip()
+"""The version that the scheduler runs on; on Linux, x86-64, with glibc 2.17 or later."""
+
+PATRONI_PYTHON = "3.12"
+"""On a later one, Patroni refuses many private certificate authorities (VERIFY_X509_STRICT)."""
 
 
 @dataclass(frozen=True)
@@ -57,8 +61,18 @@ def _python(folder: Path) -> None:
         tools.run("compileall", *options, str(folder / "lib"), python=(str(real), "-IB"))
 
 
+def _accept_private_authorities(folder: Path) -> None:
+    """Keep the default TLS context as tolerant as the scripts in stored definitions expect it."""
+    module = folder / f"lib/python{PYTHON}/ssl.py"
+    text, count = re.subn(r"\s*\|\s*_ssl\.VERIFY_X509_STRICT", "", module.read_text())
+    if count != 1:
+        raise tools.BuildError(f"{module} sets VERIFY_X509_STRICT {count} times instead of once.")
+    module.write_text(text)
+
+
 def _executors_python(folder: Path) -> None:
     """Add the program for images. Started by CentOS 7's loader as an argument, Python crashes."""
+    _accept_private_authorities(folder)
     _python(folder)
     (real,) = folder.glob("bin/python3.*")
     usual = b"/lib64/ld-linux-x86-64.so.2"
@@ -124,7 +138,7 @@ RECIPES = {
     ),
     "patroni": Recipe(
         ["4"],
-        [f"python {PYTHON}.*", "libstdcxx"],
+        [f"python {PATRONI_PYTHON}.*", "libstdcxx"],
         _PYTHON_FILES,
         # All are named, because the version of ydiff that Patroni asks for has no wheel.
         wheels=[

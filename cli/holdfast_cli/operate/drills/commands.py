@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -19,13 +19,12 @@ if TYPE_CHECKING:
     from holdfast_cli.operate.drills.forms import Forms
     from holdfast_cli.operate.drills.series import Series
 
-F = TypeVar("F", bound=Callable[..., Any])
 
 MOST_RUNS = 10_000
 _FILE = click.Path(dir_okay=False, writable=True, readable=False, path_type=Path)
 
 
-def _choice_options(command: F) -> F:
+def _choice_options[F: Callable[..., Any]](command: F) -> F:
     command = click.option("--only-copy", multiple=True, hidden=True)(command)
     command = confirmation.confirm_option(
         "The service, to cause the faults. Also name an instance to hit the only copy of its data."
@@ -45,7 +44,7 @@ def _choice_options(command: F) -> F:
     )(command)
 
 
-def _report_options(command: F) -> F:
+def _report_options[F: Callable[..., Any]](command: F) -> F:
     command = output.json_option(command)
     html = click.option("--html", type=_FILE, help="Write the report as one HTML page with plots.")
     junit = click.option("--junit", type=_FILE, help="Write the report as JUnit's XML.")
@@ -201,7 +200,7 @@ def _detached(service: Drills, name: str, query: Query, as_json: bool) -> None:
     click.echo(f"To see how it goes, type `holdfast drill report {reply.data['id']}`.")
 
 
-def _run(series: "Series", forms: "Forms") -> None:
+def _run(series: Series, forms: Forms) -> None:
     from holdfast_cli.operate.drills.report import report_of
     from holdfast_cli.operate.drills.terminal import show_summary
 

@@ -35,7 +35,7 @@ def coloured(text: str, word: str) -> str:
     return click.style(text, fg=_COLOURS.get(word), bold=True)
 
 
-def _cell(word: str) -> "Text":
+def _cell(word: str) -> Text:
     from rich.text import Text
 
     return Text(word, _COLOURS.get(word, ""))
@@ -51,7 +51,7 @@ def show_list(body: Body) -> None:
         click.echo(f"Drills are off for {body['service']}. {HOW_TO_ENABLE}")
         return
 
-    def row(drill: Body) -> "tuple[str | Text, ...]":
+    def row(drill: Body) -> tuple[str | Text, ...]:
         last, told = drill["last"], [each["text"] for each in drill["obstacles"]]
         ago = f"{output.age(body['at'] - last['began'])} ago" if last else "-"
         ended = _cell(words.result(last)) if last else "-"

@@ -21,7 +21,7 @@ class Fields:
     path: KeyPath
     document: JsonDocument
     report: Report
-    _read: "dict[str, Fields | None]" = field(default_factory=dict)
+    _read: dict[str, Fields | None] = field(default_factory=dict)
 
     def has(self, key: str) -> bool:
         return self.values.get(key) is not None
@@ -57,20 +57,20 @@ class Fields:
     def flag(self, key: str, default: bool = False) -> bool:
         return bool(self._take(key, (bool,), "true or false, without quotes", default))
 
-    def child(self, key: str) -> "Fields":
+    def child(self, key: str) -> Fields:
         return self._open(key, dict, "an object in { }")
 
-    def items(self, key: str) -> "Fields":
+    def items(self, key: str) -> Fields:
         return self._open(key, list, "a list in [ ]")
 
-    def limited(self, key: str, most: int = MOST_ENTRIES) -> "Fields":
+    def limited(self, key: str, most: int = MOST_ENTRIES) -> Fields:
         """Return a list whose entries are compared with each other. Stop if it is too long."""
         items = self.items(key)
         if len(items.values) > most:
             self.report.stop(*self._place(key), f"has more than {most} entries; remove some")
         return items
 
-    def children(self, key: str, most: int = MOST_ENTRIES) -> "list[Fields]":
+    def children(self, key: str, most: int = MOST_ENTRIES) -> list[Fields]:
         items = self.limited(key, most)
         return [items.child(each) for each in items.values]
 
@@ -99,7 +99,7 @@ class Fields:
         self.note("", message)
         self.skip(*self.values)
 
-    def unread(self) -> "Iterator[tuple[Fields, str]]":
+    def unread(self) -> Iterator[tuple[Fields, str]]:
         for key in self.values:
             if key not in self._read:
                 yield self, key
@@ -114,7 +114,7 @@ class Fields:
             self.error(key, f"expected {expected}")
         return default
 
-    def _open(self, key: str, kind: type, expected: str) -> "Fields":
+    def _open(self, key: str, kind: type, expected: str) -> Fields:
         if (child := self._read.get(key)) is None:
             value = self._take(key, (kind,), expected, {})
             child = Fields(by_key(value), (*self.path, key), self.document, self.report)

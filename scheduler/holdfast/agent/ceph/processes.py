@@ -17,6 +17,7 @@ from typing import IO, Callable, Sequence
 
 from holdfast.agent.ceph.meanwhile import Meanwhile
 from holdfast.agent.ceph.rules.faults import Fault, StorageError
+from holdfast_executor.linux import memory_file
 
 SECONDS = 45.0
 POLL_SECONDS = 0.01
@@ -32,7 +33,7 @@ def find(tool: str) -> str | None:
 
 def output_file() -> IO[bytes]:
     """Return a file in memory. A daemon that inherits it holds up nobody, unlike with a pipe."""
-    return open(os.memfd_create("output"), "w+b")
+    return open(memory_file.create("output"), "w+b")
 
 
 def start(

@@ -92,7 +92,7 @@ def _stamp(path: Path) -> object:
     """Return a value that changes with the content, the owner or the mode of a regular file."""
     try:
         stat = path.stat()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     if not S_ISREG(stat.st_mode):  # a pipe can be read only once
         return stat.st_ino

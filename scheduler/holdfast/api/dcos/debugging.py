@@ -6,11 +6,8 @@ import traceback
 from collections import Counter
 from collections.abc import Iterator
 from types import FrameType
-from typing import Annotated
+from typing import Annotated, TypedDict
 
-from typing_extensions import TypedDict
-
-from holdfast import collector
 from holdfast.api.answers import Example, Unknown
 from holdfast.api.dcos.plans import find_phase, find_plan, find_step, step_status
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY
@@ -45,7 +42,7 @@ class DebugElementBody(TypedDict):
 
     name: str
     type: str
-    children: "list[DebugElementBody] | None"
+    children: list[DebugElementBody] | None
 
 
 _STEP = {"name": "hello-0:[server]", "type": "step", "children": []}
@@ -288,15 +285,8 @@ def threads_text() -> str:
 
 
 def _stacks() -> dict[int, list[traceback.FrameSummary]]:
-    """Return the calls of each thread, the outermost first.
-
-    In CPython 3.11, `sys._current_frames` and `f_back` allocate an object while they hold a bare
-    pointer into the other thread's stack. The allocation can start a collection, whose finalizers
-    let that thread run. If it returns or ends, the process reads freed memory and crashes; if it
-    ends during `_current_frames`, it deadlocks (python/cpython#106883).
-    """
-    with collector.paused():
-        return {ident: _calls(frame) for ident, frame in sys._current_frames().items()}
+    """Return the calls of each thread, the outermost first."""
+    return {ident: _calls(frame) for ident, frame in sys._current_frames().items()}
 
 
 def _calls(frame: FrameType | None) -> list[traceback.FrameSummary]:

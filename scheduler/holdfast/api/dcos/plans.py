@@ -3,9 +3,7 @@
 import uuid
 from collections import Counter
 from collections.abc import Callable, Sequence
-from typing import Annotated, NotRequired
-
-from typing_extensions import TypedDict
+from typing import Annotated, NotRequired, TypedDict
 
 from holdfast.api.answers import Example, Unknown, look_up
 from holdfast.core.commands.pause import step_pause_status

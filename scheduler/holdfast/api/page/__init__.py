@@ -3,13 +3,12 @@
 import base64
 import hashlib
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated, Any, TypedDict
 
 from fastapi import Request, Response
 from fastapi.responses import RedirectResponse
 from starlette.staticfiles import StaticFiles
 from starlette.types import Scope
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import IS_PUBLIC, Example, as_json, new_router, ok
 from holdfast.api.auth.access import caller, caller_role

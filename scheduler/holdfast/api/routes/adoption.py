@@ -1,10 +1,9 @@
 """Routes that adopt the instances of dcos-commons or Marathon, and give them back."""
 
 import asyncio
-from typing import Annotated
+from typing import Annotated, TypedDict
 
 from fastapi import HTTPException, Query, Response
-from typing_extensions import TypedDict
 
 from holdfast.adoption.surveyor import SOURCES, why_invalid_source
 from holdfast.api.answers import Example, as_json, commanded, documented, new_router, ok

@@ -2,10 +2,9 @@
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Annotated
+from typing import Annotated, TypedDict
 
 from fastapi import Query, Response
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, documented, need, new_router, ok
 from holdfast.api.context import Context, Current

@@ -1,11 +1,10 @@
 """Routes that list, show and delete backups."""
 
 from functools import partial
-from typing import Annotated, Any, NotRequired, cast
+from typing import Annotated, Any, NotRequired, TypedDict, cast
 
 from fastapi import HTTPException, Query, Response
 from starlette.concurrency import run_in_threadpool
-from typing_extensions import TypedDict
 
 from holdfast.agent.backup.rules.failure_codes import Failed
 from holdfast.api.answers import Example, as_json, commanded, documented, new_router, ok

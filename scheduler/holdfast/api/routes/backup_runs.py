@@ -1,9 +1,8 @@
 """Routes that show the runs of backups and of test restores."""
 
-from typing import Annotated
+from typing import Annotated, TypedDict
 
 from fastapi import HTTPException, Response
-from typing_extensions import TypedDict
 
 from holdfast.agent.backup.rules.caveats import caveats_in
 from holdfast.api.answers import Example, as_json, documented, look_up, new_router, ok

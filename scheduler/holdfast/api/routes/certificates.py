@@ -1,10 +1,9 @@
 """Routes for task certificates and the rotation of their authority."""
 
 from collections.abc import Iterator
-from typing import Annotated, NotRequired
+from typing import Annotated, NotRequired, TypedDict
 
 from fastapi import Query, Response
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, commanded, new_router, ok
 from holdfast.api.context import Current

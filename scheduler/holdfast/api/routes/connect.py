@@ -1,10 +1,9 @@
 """Route for `holdfast connect`: chooses the instance in which a client of the service runs."""
 
 from collections.abc import Sequence
-from typing import Annotated
+from typing import Annotated, TypedDict
 
 from fastapi import HTTPException, Query, Response
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, documented, look_up, new_router, ok, said
 from holdfast.api.context import Current

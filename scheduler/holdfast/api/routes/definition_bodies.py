@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from fastapi import Request
 from starlette.exceptions import HTTPException
@@ -37,8 +37,6 @@ from holdfast.service.settings.section import declared_in
 from holdfast.service.settings.staying import has_staying, with_staying
 from holdfast.service.task_env import SETTING
 from holdfast_executor.contract.mustache import TemplateError
-
-T = TypeVar("T")
 
 UNCHANGED = "Nothing was changed."
 _TEXTS = {"type": "object", "additionalProperties": {"type": "string"}}
@@ -238,7 +236,7 @@ async def _kept(
     return known.values
 
 
-async def _in_turn(read: Callable[..., T], *arguments: object) -> T:
+async def _in_turn[T](read: Callable[..., T], *arguments: object) -> T:
     return await asyncio.get_running_loop().run_in_executor(_READER, read, *arguments)
 
 

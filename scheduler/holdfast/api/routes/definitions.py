@@ -1,11 +1,10 @@
 """Routes that update the service, or show what an update would do."""
 
 from collections.abc import Iterable
-from typing import Annotated, NotRequired
+from typing import Annotated, NotRequired, TypedDict
 
 from fastapi import Query, Request, Response
 from starlette.concurrency import run_in_threadpool
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, commanded, documented, new_router, ok
 from holdfast.api.auth.access import caller

@@ -1,8 +1,6 @@
 """The JSON of failure drills and of their runs."""
 
-from typing import Annotated
-
-from typing_extensions import TypedDict
+from typing import Annotated, TypedDict
 
 from holdfast.api.answers import Example
 from holdfast.core.drills import checker

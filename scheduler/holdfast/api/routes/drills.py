@@ -1,9 +1,8 @@
 """Routes for failure drills: what they would do, running and stopping one, and their reports."""
 
-from typing import Annotated
+from typing import Annotated, TypedDict
 
 from fastapi import Depends, HTTPException, Query, Response
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, commanded, documented, need, new_router, ok, said
 from holdfast.api.context import STATUS, Context, Current

@@ -1,10 +1,9 @@
 """Routes for endpoints: where clients, load balancers and Prometheus find the instances."""
 
 from collections.abc import Iterable, Iterator
-from typing import Annotated, NotRequired
+from typing import Annotated, NotRequired, TypedDict
 
 from fastapi import Depends, HTTPException, Query, Request, Response
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import (
     IS_FOR_CLIENTS,

@@ -4,12 +4,11 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator
 from datetime import UTC, datetime
-from typing import Annotated
+from typing import Annotated, TypedDict
 
 import orjson
 from fastapi import HTTPException, Query, Request, Response
 from sse_starlette import EventSourceResponse, ServerSentEvent
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, documented, new_router, ok, ok_text, said
 from holdfast.api.context import Current

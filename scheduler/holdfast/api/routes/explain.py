@@ -2,10 +2,9 @@
 
 import time
 from collections.abc import Mapping, Sequence
-from typing import Annotated, NamedTuple, NotRequired
+from typing import Annotated, NamedTuple, NotRequired, TypedDict
 
 from fastapi import Query, Response
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, documented, example_of, in_pieces, new_router, ok
 from holdfast.api.context import Context, Current

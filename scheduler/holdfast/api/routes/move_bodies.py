@@ -1,9 +1,7 @@
 """Builds the JSON of moves."""
 
 from collections.abc import Mapping
-from typing import Annotated, NotRequired
-
-from typing_extensions import TypedDict
+from typing import Annotated, NotRequired, TypedDict
 
 from holdfast.api.answers import Example
 from holdfast.api.routes.pod_bodies import PodState, pod_state, why_not_serving

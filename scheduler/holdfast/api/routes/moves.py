@@ -1,9 +1,8 @@
 """Routes that move a pod instance with its data, and show the moves."""
 
-from typing import Annotated
+from typing import Annotated, TypedDict
 
 from fastapi import Query, Response
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, commanded, documented, new_router, ok
 from holdfast.api.context import Current

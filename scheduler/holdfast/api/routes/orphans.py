@@ -5,11 +5,10 @@ import time
 from collections.abc import Iterator, Mapping
 from enum import StrEnum
 from functools import partial
-from typing import Annotated, Any, NotRequired
+from typing import Annotated, Any, NotRequired, TypedDict
 
 from fastapi import Request, Response
 from starlette.exceptions import HTTPException
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import (
     Example,

@@ -2,9 +2,7 @@
 
 from collections.abc import Collection, Container, Iterator
 from enum import StrEnum
-from typing import Annotated, Any, NotRequired
-
-from typing_extensions import TypedDict
+from typing import Annotated, Any, NotRequired, TypedDict
 
 from holdfast.agent.backup.rules.caveats import caveats_in
 from holdfast.api.answers import Example, UnknownInstance

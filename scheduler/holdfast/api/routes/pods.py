@@ -4,11 +4,10 @@ import time
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Annotated, NotRequired
+from typing import Annotated, NotRequired, TypedDict
 
 from fastapi import Depends, Query, Request, Response
 from starlette.exceptions import HTTPException
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, documented, if_changed, new_router, ok
 from holdfast.api.context import Answer, Context, Current

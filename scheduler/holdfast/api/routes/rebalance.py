@@ -2,10 +2,9 @@
 
 import asyncio
 from functools import partial
-from typing import Annotated, Any, NotRequired
+from typing import Annotated, Any, NotRequired, TypedDict
 
 from fastapi import HTTPException, Request, Response
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, documented, new_router, ok
 from holdfast.api.context import Context, Current

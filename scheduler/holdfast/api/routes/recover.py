@@ -3,10 +3,9 @@
 import time
 from collections.abc import Collection, Iterable, Iterator
 from functools import partial
-from typing import Annotated, NotRequired
+from typing import Annotated, NotRequired, TypedDict
 
 from fastapi import Request, Response
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, commanded, example_of, new_router, ok
 from holdfast.api.context import Current

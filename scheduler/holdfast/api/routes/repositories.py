@@ -1,11 +1,10 @@
 """Routes for repositories as a whole: the backups of other services, and the password."""
 
 import re
-from typing import Annotated
+from typing import Annotated, TypedDict
 
 from fastapi import HTTPException, Query, Response
 from starlette.concurrency import run_in_threadpool
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, commanded, documented, need, new_router, ok
 from holdfast.api.auth.access import caller

@@ -2,10 +2,9 @@
 
 from functools import lru_cache
 from itertools import pairwise
-from typing import Annotated
+from typing import Annotated, TypedDict
 
 from fastapi import HTTPException, Query, Response
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, documented, new_router, ok
 from holdfast.api.context import Context, Current

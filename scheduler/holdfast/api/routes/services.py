@@ -1,11 +1,10 @@
 """The routes that only a framework of many services has."""
 
 import time
-from typing import Annotated
+from typing import Annotated, TypedDict
 
 from fastapi import HTTPException, Query, Request, Response
 from starlette.concurrency import run_in_threadpool
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, Unknown, as_json, commanded, documented, new_router, ok
 from holdfast.api.auth.access import caller, may_read

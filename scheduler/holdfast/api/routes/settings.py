@@ -1,9 +1,10 @@
 """The route that lists the settings of the service."""
 
+from typing import TypedDict
+
 from fastapi import Response
 from starlette.concurrency import run_in_threadpool
 from starlette.exceptions import HTTPException
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import as_json, documented, new_router, ok
 from holdfast.api.context import Current

@@ -2,10 +2,9 @@
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from typing import Annotated, NotRequired
+from typing import Annotated, NotRequired, TypedDict
 
 from fastapi import Query, Response
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, documented, example_of, new_router, ok
 from holdfast.api.context import Context, Current

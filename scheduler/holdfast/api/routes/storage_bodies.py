@@ -1,9 +1,7 @@
 """Builds the JSON of storage classes, and of what is special about a replicated volume."""
 
 from enum import StrEnum
-from typing import Annotated
-
-from typing_extensions import TypedDict
+from typing import Annotated, TypedDict
 
 from holdfast.agent.ceph.rules.state import PoolState, why_unfit
 from holdfast.api.answers import Example

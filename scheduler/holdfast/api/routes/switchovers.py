@@ -1,9 +1,8 @@
 """Routes for switchovers: the leader of an endpoint hands the lead to another instance."""
 
-from typing import Annotated
+from typing import Annotated, TypedDict
 
 from fastapi import HTTPException, Query, Response
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, documented, need, new_router, ok
 from holdfast.api.context import Current

@@ -1,9 +1,7 @@
 """Builds the JSON of plans that start by themselves."""
 
 from collections.abc import Iterator
-from typing import Annotated
-
-from typing_extensions import TypedDict
+from typing import Annotated, TypedDict
 
 from holdfast.api.answers import Example
 from holdfast.core.instances.data_loss import duration

@@ -1,10 +1,9 @@
 """Routes that uninstall the service."""
 
 from functools import partial
-from typing import Annotated, Any, NotRequired
+from typing import Annotated, Any, NotRequired, TypedDict
 
 from fastapi import Request, Response
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, commanded, new_router, ok
 from holdfast.api.context import Current

@@ -2,10 +2,9 @@
 
 import asyncio
 from collections.abc import Mapping
-from typing import Annotated
+from typing import Annotated, TypedDict
 
 from fastapi import Response
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, new_router, ok
 from holdfast.api.context import Current

@@ -2,10 +2,9 @@
 
 from collections import Counter
 from collections.abc import Iterable
-from typing import Annotated
+from typing import Annotated, TypedDict
 
 from fastapi import Response
-from typing_extensions import TypedDict
 
 from holdfast import __version__
 from holdfast.api.answers import Example, documented, new_router, ok

@@ -1,9 +1,7 @@
 """What the API tells of a volume, be it local or replicated."""
 
 from enum import StrEnum
-from typing import Annotated, NotRequired
-
-from typing_extensions import TypedDict
+from typing import Annotated, NotRequired, TypedDict
 
 from holdfast.api.answers import (
     Example,

@@ -2,11 +2,10 @@
 
 import asyncio
 import time
-from typing import Annotated, NotRequired
+from typing import Annotated, NotRequired, TypedDict
 
 import structlog
 from fastapi import HTTPException, Query, Response
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import (
     Example,

@@ -1,9 +1,8 @@
 """The route that shows the progress of long work."""
 
-from typing import Annotated
+from typing import Annotated, TypedDict
 
 from fastapi import Response
-from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, documented, new_router, ok
 from holdfast.api.context import Current

@@ -120,7 +120,7 @@ class ApiServer:
         self._server = self._thread = None
 
     @staticmethod
-    def _serve(server: "_Server", listener: socket.socket) -> None:
+    def _serve(server: _Server, listener: socket.socket) -> None:
         try:
             server.run(sockets=[listener])
         finally:

@@ -27,7 +27,7 @@ def parse_time(text: str) -> datetime:
         if not time.tzinfo:
             time = time.replace(tzinfo=UTC)
         return time.astimezone(UTC)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         quoted = text[:_MAX_QUOTED_LENGTH]
         raise CannotRestore(
             f"expected a time such as 2026-11-24T07:30:00Z, or `{LATEST}`, found {quoted!r}"

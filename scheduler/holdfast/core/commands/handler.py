@@ -17,7 +17,7 @@ below the table only pass it the right arguments.
 """
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from holdfast.core import operator_commands as cmd
 from holdfast.core.adoption import commands as adoption
@@ -73,10 +73,10 @@ CommandResult = str | tuple[CommandOutcome, str]
 _TableRow = tuple[type[cmd.Command], Callable[[Any, float], CommandResult]]
 """A command's class, and the function that carries out such a command at a given time."""
 
-_C = TypeVar("_C", bound=cmd.Command)
 
-
-def _row(command_class: type[_C], carry_out: Callable[[_C, float], CommandResult]) -> _TableRow:
+def _row[C: cmd.Command](
+    command_class: type[C], carry_out: Callable[[C, float], CommandResult]
+) -> _TableRow:
     """Return a row of the table. This only makes mypy check that the function fits the class."""
     return command_class, carry_out
 

@@ -57,7 +57,7 @@ class UsageHistory(NamedTuple):
         """Yield the time and the used MB of each point, the oldest first."""
         return ((at, round(used, 2)) for at, used, _ in _POINT.iter_unpack(self.packed))
 
-    def with_point(self, point: UsagePoint) -> "UsageHistory":
+    def with_point(self, point: UsagePoint) -> UsageHistory:
         """Return the history with this point as the newest, and without the expired points.
 
         A point that is not at least one second later than the newest point is ignored.

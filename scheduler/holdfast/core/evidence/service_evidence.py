@@ -36,7 +36,7 @@ class Evidence:
     check_warnings: Map[str, CheckWarnings] = field(default_factory=Map)
     """The warnings that checks have printed, by task id. Other tasks have no entry."""
 
-    def after_subscription(self, now: float) -> "Evidence":
+    def after_subscription(self, now: float) -> Evidence:
         """Return the evidence after the scheduler has subscribed to Mesos.
 
         After a change of svc.yml the core gets the event of a subscription again, although the
@@ -44,11 +44,11 @@ class Evidence:
         """
         return self if self.listening_since is not None else replace(self, listening_since=now)
 
-    def after_disconnection(self) -> "Evidence":
+    def after_disconnection(self) -> Evidence:
         """Return the evidence after the subscription has ended."""
         return replace(self, listening_since=None)
 
-    def with_failing(self, task_id: str, checks: Mapping[str, FailingCheck]) -> "Evidence":
+    def with_failing(self, task_id: str, checks: Mapping[str, FailingCheck]) -> Evidence:
         """Return the evidence in which exactly these checks of the task fail."""
         if checks == self.failing_checks.get(task_id, {}):
             return self
@@ -56,7 +56,7 @@ class Evidence:
             return replace(self, failing_checks=self.failing_checks.delete(task_id))
         return replace(self, failing_checks=self.failing_checks.set(task_id, checks))
 
-    def with_warnings(self, task_id: str, warnings: CheckWarnings | None) -> "Evidence":
+    def with_warnings(self, task_id: str, warnings: CheckWarnings | None) -> Evidence:
         """Return the evidence with these warnings of the task. None removes its warnings."""
         if warnings == self.check_warnings.get(task_id):
             return self
@@ -64,7 +64,7 @@ class Evidence:
             return replace(self, check_warnings=self.check_warnings.delete(task_id))
         return replace(self, check_warnings=self.check_warnings.set(task_id, warnings))
 
-    def without_task(self, task_id: str) -> "Evidence":
+    def without_task(self, task_id: str) -> Evidence:
         """Return the evidence without any entry for the task."""
         evidence = self.with_failing(task_id, {}).with_warnings(task_id, None)
         if task_id in self.health:
@@ -75,7 +75,7 @@ class Evidence:
             evidence = replace(evidence, check_reports=self.check_reports.delete(task_id))
         return evidence
 
-    def without_volume(self, volume_id: str) -> "Evidence":
+    def without_volume(self, volume_id: str) -> Evidence:
         """Return the evidence without the measurement of the volume."""
         if volume_id not in self.volumes:
             return self

@@ -21,7 +21,6 @@ The *ledger* has the records of the service in memory; `ledger.keys` says which 
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from enum import StrEnum
-from typing import TypeVar
 
 from holdfast.core.effects import KeepKey
 from holdfast.core.instances.volumes import AnyVolume, volumes_of
@@ -32,8 +31,6 @@ from holdfast.core.records.reservations import Reservation, Volume
 from holdfast.service.model import EncryptionSpec, PodSpec, ReplicatedVolumeSpec, VolumeSpec
 from holdfast_executor.contract.causes import CANNOT_ENCRYPT
 from holdfast_executor.contract.replicated import mount_points, replicated_ids
-
-VolumeT = TypeVar("VolumeT", bound=AnyVolume)
 
 
 class EncryptionState(StrEnum):
@@ -65,7 +62,9 @@ def encryption_spec_of(encryption: Encryption | None) -> EncryptionSpec | None:
     return EncryptionSpec(encryption.secret) if encryption is not None else None
 
 
-def volumes_with_other_encryption(spec: PodSpec, volumes: Iterable[VolumeT]) -> list[VolumeT]:
+def volumes_with_other_encryption[VolumeT: AnyVolume](
+    spec: PodSpec, volumes: Iterable[VolumeT]
+) -> list[VolumeT]:
     """Return the volumes whose encryption differs from `spec`. Only a copy can change that."""
     wanted_by_path = spec.encryptions
     return [
@@ -89,7 +88,7 @@ def has_unwanted_plain_volume(spec: PodSpec, reservation: Reservation) -> bool:
 # -- Missing keys ---------------------------------------------------------------------------------
 
 
-def volumes_to_unlock(
+def volumes_to_unlock[VolumeT: AnyVolume](
     volumes: Iterable[VolumeT], spec: PodSpec | None
 ) -> Iterator[tuple[VolumeT, Encryption]]:
     """Yield the existing volumes whose keys a launch of `spec` needs, each with its encryption.
@@ -225,7 +224,7 @@ def why_locked_out(keys: Keys, pod: Pod) -> str | None:
     return f"it waits {why}, and its data is kept" if why else None
 
 
-def shredded_volumes(keys: Keys, volumes: Iterable[VolumeT]) -> list[VolumeT]:
+def shredded_volumes[VolumeT: AnyVolume](keys: Keys, volumes: Iterable[VolumeT]) -> list[VolumeT]:
     """Return the volumes whose keys were destroyed, so that their data can never be read again."""
     shredded = []
     for volume in volumes:

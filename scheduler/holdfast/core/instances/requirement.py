@@ -31,7 +31,7 @@ class Requirement:
     recovery, each task stays in the execution that it belonged to."""
     parameters: Mapping[str, str] = field(default_factory=dict)
     """The parameters with which that custom plan was started."""
-    fallback: "Requirement | None" = None
+    fallback: Requirement | None = None
     """The same instance with its previous resources. It starts on its agent instead, if that agent
     has no room for the instance to grow."""
 

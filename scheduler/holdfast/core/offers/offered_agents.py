@@ -161,7 +161,7 @@ class OfferedAgents:
             return None
         return self._collect_refusals(queue, try_and_record)
 
-    def _new_queue(self, spec: PodSpec, role: str, excluded_ids: Collection[str]) -> "_AgentQueue":
+    def _new_queue(self, spec: PodSpec, role: str, excluded_ids: Collection[str]) -> _AgentQueue:
         pools = {
             number: pool
             for number, pool in enumerate(self._pools)
@@ -170,7 +170,7 @@ class OfferedAgents:
         return _AgentQueue(spec, pools, self._index)
 
     def _collect_refusals(
-        self, queue: "_AgentQueue", try_and_record: _TryAndRecord
+        self, queue: _AgentQueue, try_and_record: _TryAndRecord
     ) -> Placement | Mapping[str, str]:
         """Return the current refusal of each agent, after the queue has found no agent.
 

@@ -127,7 +127,7 @@ def compute_placement(
     # nothing changes, as for most new instances.
     reservation = wanted
     volumes = tuple(volume for volume, _ in volumes_with_messages)
-    has_changed_volume = any(map(is_not, volumes, wanted.volumes))
+    has_changed_volume = any(map(is_not, volumes, wanted.volumes, strict=False))
     if wanted.seen is not None or has_changed_volume:
         reservation = replace(wanted, volumes=volumes, seen=None)
     # A reservation is new if its volumes are not known to exist, and no part of it is offered.

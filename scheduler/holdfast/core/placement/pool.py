@@ -40,7 +40,7 @@ class FreeResources:
         self.disks: list[Resource] = []
         """The disks other than the root disk. The `amount` of each is its free space."""
 
-    def copy(self) -> "FreeResources":
+    def copy(self) -> FreeResources:
         other = FreeResources(self.role)
         other.amounts = self.amounts.copy()
         other.ports = self.ports.copy()

@@ -160,9 +160,9 @@ class WaitingInstances:
         down: DownDescriptions,
         now: float,
         quotas: QuotaLimits,
-        absent: "AbsentAgents",
+        absent: AbsentAgents,
         make_room: Callable[[Refusals], str],
-    ) -> "Explanations":
+    ) -> Explanations:
         """Return a snapshot of all explanations. `Explanations` describes the arguments."""
         return Explanations(self._entries, down, now, quotas, absent, make_room)
 

@@ -24,15 +24,15 @@ class FinishedPhases:
     decommission: tuple[Phase, ...] = ()
     """The phase of each instance that was removed, the oldest first."""
 
-    def for_target(self, target_id: str) -> "FinishedPhases":
+    def for_target(self, target_id: str) -> FinishedPhases:
         """Return these phases if they belong to that definition. Otherwise return no phases."""
         return self if self.config_id == target_id else FinishedPhases(target_id)
 
-    def with_recovery(self, name: str, phase: Phase) -> "FinishedPhases":
+    def with_recovery(self, name: str, phase: Phase) -> FinishedPhases:
         """Return a copy with the recovery of the instance, in place of its previous recovery."""
         return replace(self, recovery={**self.recovery, name: _as_complete(phase)})
 
-    def with_decommission(self, phase: Phase) -> "FinishedPhases":
+    def with_decommission(self, phase: Phase) -> FinishedPhases:
         """Return a copy with the phase of one more instance that was removed."""
         return replace(self, decommission=(*self.decommission, _as_complete(phase)))
 

@@ -76,7 +76,7 @@ class RunId(NamedTuple):
         return f"{self.plan}/{self.number}{attempt_suffix}"
 
     @staticmethod
-    def of(task: Task) -> "RunId":
+    def of(task: Task) -> RunId:
         """Parse the task's `plan_run`."""
         plan, _, number_and_attempt = task.plan_run.rpartition("/")
         number, _, attempt = number_and_attempt.partition(".")

@@ -94,7 +94,7 @@ class Backup:
         """Why this release of Holdfast must neither read nor remove the backup; "" if it may."""
         return self.stored.unsupported
 
-    def has_same_instance_and_section(self, other: "Backup") -> bool:
+    def has_same_instance_and_section(self, other: Backup) -> bool:
         """Return whether the same instance has made both backups, for the same section."""
         return (self.name, self.instance) == (other.name, other.instance)
 
@@ -148,7 +148,7 @@ class BackupListing:
                 return backup
         return None
 
-    def preferring(self, is_preferred: Callable[[Backup], bool]) -> "BackupListing":
+    def preferring(self, is_preferred: Callable[[Backup], bool]) -> BackupListing:
         """Return the listing with each preferred backup before other backups of the same id.
 
         An id can occur twice, because a repository may be a copy of another repository.

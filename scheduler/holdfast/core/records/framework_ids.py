@@ -30,7 +30,7 @@ class FrameworkIds:
         """All ids that the framework has or had."""
         return frozenset(self._oldest_first())
 
-    def with_current(self, framework_id: str) -> "FrameworkIds":
+    def with_current(self, framework_id: str) -> FrameworkIds:
         """Return the record with `framework_id` as the present id, and all others as previous."""
         if self.current == framework_id:
             return self

@@ -80,7 +80,7 @@ def source_from_text(text: str, service: str, instance: str) -> BackupSource | N
             return None
         if point_in_time not in ("", LATEST):
             datetime.fromisoformat(point_in_time)  # raises ValueError if it is no time
-    except (ValueError, TypeError, KeyError, RecursionError):
+    except ValueError, TypeError, KeyError, RecursionError:
         return None
     for_all = fields.get("for_all")
     return BackupSource(

@@ -97,7 +97,7 @@ class PeerLocations:
             )
         return self._counts[field]
 
-    def without(self, *owners: str) -> "PeerLocations":
+    def without(self, *owners: str) -> PeerLocations:
         """Return the locations of all other owners. That is `self` if none of `owners` has one."""
         if self._locations.keys().isdisjoint(owners):
             return self

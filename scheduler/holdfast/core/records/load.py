@@ -104,7 +104,7 @@ def predecode_record(path: str, record: dict[str, Any]) -> dict[str, Any]:
     predecoded = _PredecodedPodRecord(record)
     try:
         predecoded.pod = pod_from_json(record)
-    except (AttributeError, LookupError, TypeError, ValueError):
+    except AttributeError, LookupError, TypeError, ValueError:
         # `open_ledger` reports the error, if the record is still damaged by then.
         return record
     return predecoded
@@ -244,12 +244,12 @@ def is_being_uninstalled(stored: Stored) -> bool:
     return UNINSTALLING_PATH in stored
 
 
-def read_record(stored: Stored, path: str, decode: Callable[[Record], T]) -> T | None:
+def read_record[T](stored: Stored, path: str, decode: Callable[[Record], T]) -> T | None:
     """Return the decoded record at `path`; None if there is none. Raises BadRecord."""
     return _decode_at(stored, path, decode) if path in stored else None
 
 
-def read_folder(stored: Stored, prefix: str, decode: Callable[[Record], T]) -> dict[str, T]:
+def read_folder[T](stored: Stored, prefix: str, decode: Callable[[Record], T]) -> dict[str, T]:
     """Return the decoded records whose paths begin with `prefix`, by the rest of their paths.
 
     Raises BadRecord.
@@ -258,7 +258,7 @@ def read_folder(stored: Stored, prefix: str, decode: Callable[[Record], T]) -> d
     return {path.removeprefix(prefix): _decode_at(stored, path, decode) for path in paths}
 
 
-def _decode_at(stored: Stored, path: str, decode: Callable[[Record], T]) -> T:
+def _decode_at[T](stored: Stored, path: str, decode: Callable[[Record], T]) -> T:
     try:
         return decode(stored[path])
     except (AttributeError, KeyError, TypeError, ValueError) as error:

@@ -30,7 +30,7 @@ class MaintenanceWindow:
         """Return whether the window has ended."""
         return self.end is not None and self.end <= now
 
-    def extended_if_over(self, now: float) -> "MaintenanceWindow":
+    def extended_if_over(self, now: float) -> MaintenanceWindow:
         """Return the window without an end if its end has passed, and otherwise unchanged.
 
         Use this while Mesos still lists the maintenance. The machine may then still be taken down,
@@ -38,7 +38,7 @@ class MaintenanceWindow:
         """
         return replace(self, end=None) if self.is_over(now) else self
 
-    def overlaps(self, other: "MaintenanceWindow") -> bool:
+    def overlaps(self, other: MaintenanceWindow) -> bool:
         ends_before_other = self.end is not None and self.end <= other.start
         begins_after_other = other.end is not None and other.end <= self.start
         return not ends_before_other and not begins_after_other

@@ -124,7 +124,7 @@ class TransferSession:
     def tasks(self) -> tuple[TransferTask, ...]:
         return (self.receiver,) if self.sender is None else (self.receiver, self.sender)
 
-    def with_task(self, task: TransferTask) -> "TransferSession":
+    def with_task(self, task: TransferTask) -> TransferSession:
         """Return the session with `task` as its receiver if the ids match, or else its sender."""
         if task.id == self.receiver.id:
             return replace(self, receiver=task)
@@ -208,11 +208,11 @@ class Move:
         """The transfer tasks of the present session."""
         return self.session.tasks if self.session is not None else ()
 
-    def with_phase(self, phase: MovePhase, now: float) -> "Move":
+    def with_phase(self, phase: MovePhase, now: float) -> Move:
         """Return the move in another phase, which begins now."""
         return replace(self, phase=phase, since=now)
 
-    def with_session_over(self) -> "Move":
+    def with_session_over(self) -> Move:
         """Return the move with its session marked as over, so that its tasks are killed."""
         ended_session = None if self.session is None else replace(self.session, over=True)
         return replace(self, session=ended_session)

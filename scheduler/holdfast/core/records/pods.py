@@ -185,7 +185,7 @@ class Pod:
                 return task
         return None
 
-    def with_task(self, task: Task) -> "Pod":
+    def with_task(self, task: Task) -> Pod:
         """Return the record with `task` in place of the existing task of the same name."""
         return replace(
             self, tasks=tuple(task if task.name == other.name else other for other in self.tasks)

@@ -30,7 +30,7 @@ class ReplacementHistory:
     ended: float | None = None
     """When the last disaster ended; None if none has ended."""
 
-    def with_replacement(self, now: float) -> "ReplacementHistory":
+    def with_replacement(self, now: float) -> ReplacementHistory:
         """Return the history with a replacement at `now`, and without those older than an hour."""
         recent = tuple(time for time in self.replacements if now - time < HOUR)
         return replace(self, replacements=(*recent, now))

@@ -133,7 +133,7 @@ class ExistingResources:
     volumes: SortedSet[str]
     """The persistence ids of the volumes."""
 
-    def intersection(self, other: "ExistingResources") -> "ExistingResources":
+    def intersection(self, other: ExistingResources) -> ExistingResources:
         """Return the resources that are in both."""
         return ExistingResources(
             cpus=min(self.cpus, other.cpus),
@@ -221,18 +221,18 @@ class Reservation:
         """Return the port numbers of the task with that name, by port name."""
         return {port.name: port.number for port in self.ports if port.task == task}
 
-    def with_only_volumes_existing(self, volume_ids: frozenset[str]) -> "Reservation":
+    def with_only_volumes_existing(self, volume_ids: frozenset[str]) -> Reservation:
         """Return the record for the case that only these volumes are known to exist."""
         only_volumes = ExistingResources(
             cpus=0.0, memory_mb=0.0, gpus=0.0, ports=frozenset(), volumes=volume_ids
         )
         return replace(self, confirmed=True, seen=only_volumes)
 
-    def with_all_existing(self) -> "Reservation":
+    def with_all_existing(self) -> Reservation:
         """Return the record for the case that all its resources are known to exist."""
         return replace(self, confirmed=True, seen=None)
 
-    def after_launch(self) -> "Reservation":
+    def after_launch(self) -> Reservation:
         """Return the record after a launch on the reservation, which proves that its volumes exist.
 
         A launch does not prove the other resources. Mesos may have dropped a RESERVE of resources

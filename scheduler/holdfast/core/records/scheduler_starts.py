@@ -75,7 +75,7 @@ class SchedulerStart:
     """Whether the scheduler has refused its own svc.yml, so that `definition` is the stored one
     instead. Such a start is ignored: it updates nothing, and is not stored."""
 
-    def after_update_command(self, new_config_id: str) -> "SchedulerStart":
+    def after_update_command(self, new_config_id: str) -> SchedulerStart:
         """Return the record after an operator's command has given the service that definition."""
         unique_ids = tuple(dict.fromkeys((*self.ordered, new_config_id)))
         return replace(self, ordered=unique_ids[-MOST_COMMANDED_DEFINITIONS:], held=False)

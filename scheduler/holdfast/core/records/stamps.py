@@ -57,7 +57,7 @@ class StampRecord:
         """Return the expectation that the volume's stamp is compared with."""
         return Expected(path, volume_id, self.launches, self.reported)
 
-    def with_launch(self, number: int) -> "StampRecord":
+    def with_launch(self, number: int) -> StampRecord:
         """Return the record with one more launch.
 
         If there are too many launches, one in the middle is forgotten. That is safe. A stamp that
@@ -69,7 +69,7 @@ class StampRecord:
             del launches[MOST_LAUNCHES // 2]
         return replace(self, launches=tuple(launches))
 
-    def with_launch_reached(self, launch: int) -> "StampRecord":
+    def with_launch_reached(self, launch: int) -> StampRecord:
         """Return the record for a stamp that is known to have reached that launch.
 
         The earlier launches are dropped, because the stamp can no longer name them.
@@ -77,7 +77,7 @@ class StampRecord:
         later_launches = [number for number in self.launches if number > launch]
         return replace(self, launches=(launch, *later_launches))
 
-    def with_report(self, generation: Generation) -> "StampRecord":
+    def with_report(self, generation: Generation) -> StampRecord:
         """Return the record after an executor has reported a generation.
 
         A report can arrive late, so a generation that is not newer changes nothing.

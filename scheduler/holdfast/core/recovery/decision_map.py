@@ -25,20 +25,20 @@ class RecoveryDecisions(Mapping[str, RecoveryDecision]):
     """A position after all present ones, for the next new instance."""
 
     @staticmethod
-    def of(decisions: Iterable[RecoveryDecision]) -> "RecoveryDecisions":
+    def of(decisions: Iterable[RecoveryDecision]) -> RecoveryDecisions:
         """Return a map with these decisions, in this order."""
         entries = Map(
             {decision.pod: (position, decision) for position, decision in enumerate(decisions)}
         )
         return RecoveryDecisions(entries, len(entries))
 
-    def with_decision(self, decision: RecoveryDecision) -> "RecoveryDecisions":
+    def with_decision(self, decision: RecoveryDecision) -> RecoveryDecisions:
         """Return a map with this decision. An instance that had a decision keeps its position."""
         position, _ = self.entries.get(decision.pod, (self.next_position, None))
         entries = self.entries.set(decision.pod, (position, decision))
         return RecoveryDecisions(entries, self.next_position + 1)
 
-    def without(self, instance: str) -> "RecoveryDecisions":
+    def without(self, instance: str) -> RecoveryDecisions:
         """Return a map without a decision for the instance."""
         if instance not in self.entries:
             return self

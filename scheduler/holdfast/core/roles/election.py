@@ -51,11 +51,8 @@ import math
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
-from typing import TypeVar
 
 from immutables import Map
-
-T = TypeVar("T")
 
 SILENT_SECONDS = 10.0
 """How long a silent leader keeps its clients. It may only be busy."""
@@ -276,7 +273,7 @@ def _with_histories(election: Election, changes: Mapping[str, AnswerHistory | No
     )
 
 
-def _updated_map(original: Mapping[str, T], changes: Mapping[str, T | None]) -> Mapping[str, T]:
+def _updated_map[T](original: Mapping[str, T], changes: Mapping[str, T | None]) -> Mapping[str, T]:
     """Return a copy with the changes, in which None removes a key. It shares the other entries."""
     copy = (original if isinstance(original, Map) else Map(original)).mutate()
     for key, value in changes.items():

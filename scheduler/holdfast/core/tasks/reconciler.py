@@ -72,7 +72,7 @@ class Reconciler:
         self._backlog_counted_until = 0.0
         """The normal time up to which backlogs are included in that total."""
 
-    def successor(self, same_master: bool) -> "Reconciler":
+    def successor(self, same_master: bool) -> Reconciler:
         """Return the reconciler for the new core that the service gets when svc.yml changes.
 
         The new core gets an `on_subscribed` and starts a round, although the connection goes on. If

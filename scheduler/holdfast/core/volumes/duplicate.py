@@ -42,7 +42,7 @@ class Host(NamedTuple):
         """Return the host of an offer or a reservation."""
         return cls(place.agent_id, place.hostname, place.ip)
 
-    def label(self, other: "Host") -> str:
+    def label(self, other: Host) -> str:
         """Return the host name, with the address if the other host has the same name."""
         return f"{self.hostname} ({self.ip})" if self.hostname == other.hostname else self.hostname
 

@@ -50,7 +50,7 @@ def _worse(found: list[Breach], had: list[Breach]) -> Iterator[Breach]:
     for each in had:
         amounts[place(each)].append(each.amount)
     for each in found:
-        if all(any(map(gt, each.amount, former)) for former in amounts[place(each)]):
+        if all(any(map(gt, each.amount, former, strict=False)) for former in amounts[place(each)]):
             yield each
 
 

@@ -452,7 +452,7 @@ class PodSpec:
         """How new volumes of either kind are encrypted, by their paths."""
         return {volume.path: volume.encryption for volume in self.all_volumes}
 
-    def with_volumes(self, change: Callable[[VolumeSpec], VolumeSpec]) -> "PodSpec":
+    def with_volumes(self, change: Callable[[VolumeSpec], VolumeSpec]) -> PodSpec:
         """Return the pod with each volume as `change` returns it."""
 
         def changed(volumes: tuple[VolumeSpec, ...]) -> tuple[VolumeSpec, ...]:
@@ -467,7 +467,7 @@ class PodSpec:
             ),
         )
 
-    def at_least(self, sizes: Mapping[str, int]) -> "PodSpec":
+    def at_least(self, sizes: Mapping[str, int]) -> PodSpec:
         """Return the pod with no volume smaller than in `sizes` (MB by path); whole disks stay."""
 
         def larger(volume: VolumeSpec) -> VolumeSpec:

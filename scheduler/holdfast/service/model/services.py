@@ -143,7 +143,7 @@ class ServiceSpec:
         return _by_pod(self.updating_plan)
 
     @cached_property
-    def backups(self) -> "Mapping[str, tuple[PodSpec, BackupSpec]]":
+    def backups(self) -> Mapping[str, tuple[PodSpec, BackupSpec]]:
         """Return the backups and their pods, by the names of their plans."""
         return {
             task.name: (pod, task.backup)

@@ -24,7 +24,7 @@ class Guardrails:
     named: str = ""
 
     @classmethod
-    def of(cls, spec: ServiceSpec, policy: SitePolicy) -> "Guardrails":
+    def of(cls, spec: ServiceSpec, policy: SitePolicy) -> Guardrails:
         return cls(policy, spec.name, spec.data_class)
 
     @cached_property

@@ -111,7 +111,7 @@ def _der(pem: bytes) -> bytes:
         raise ValueError("has several keys; give each as an item of its own")
     try:
         key = serialization.load_pem_public_key(pem)
-    except (ValueError, UnsupportedAlgorithm):
+    except ValueError, UnsupportedAlgorithm:
         why = "is no public key in PEM; expected cosign.pub of `cosign generate-key-pair`"
         raise ValueError(why) from None
     if isinstance(key, ec.EllipticCurvePublicKey) and key.curve.name not in CURVES:

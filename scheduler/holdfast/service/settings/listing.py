@@ -1,6 +1,6 @@
 """Lists settings for the API and the command line."""
 
-from typing_extensions import TypedDict
+from typing import TypedDict
 
 from holdfast.service.settings.present import PresentSettings
 

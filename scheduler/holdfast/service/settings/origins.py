@@ -30,7 +30,7 @@ class Variables:
     values: dict[str, str]
     origins: dict[str, Origin]
 
-    def with_staying(self, values: dict[str, str]) -> "Variables":
+    def with_staying(self, values: dict[str, str]) -> Variables:
         """Return the variables with the result of `staying.with_staying`."""
         stay = {name: Origin.STAYS for name in values if values[name] != self.values.get(name)}
         return Variables(values, self.origins | stay)

@@ -46,7 +46,7 @@ class PresentSettings:
         setting = next((each for each in self.declared if each.name == name), Setting(name))
         return setting.filled_in(self.written(name) or setting.plain_default)
 
-    def hiding(self, names: Collection[str]) -> "PresentSettings":
+    def hiding(self, names: Collection[str]) -> PresentSettings:
         """Return the settings without these values."""
         shown = {name: value for name, value in self.values.items() if name not in names}
         return replace(self, values=shown, withheld=tuple(sorted(self.names - shown.keys())))

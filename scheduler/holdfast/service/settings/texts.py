@@ -124,6 +124,6 @@ def _is_one_value(source: str, entry: Any) -> bool:
             depth -= isinstance(event, yaml.CollectionEndEvent)
             if depth > DEFINITION.levels:
                 return False
-    except (yaml.YAMLError, ValueError):
+    except yaml.YAMLError, ValueError:
         return False
     return entry.id == "-" or nodes == 3  # the mapping, its key and its value

@@ -44,7 +44,7 @@ class Site:
     """The instances in which `member` succeeds."""
     cut_short: set[str] = field(default_factory=set)
     """The instances whose server was last killed before it had written its last data."""
-    jobs: list["Job"] = field(default_factory=list)
+    jobs: list[Job] = field(default_factory=list)
 
     def defect(self, pod: str) -> Defect | None:
         defect, until = self.defects.get(pod, (None, 0.0))
@@ -71,7 +71,7 @@ class Container:
         return True
 
     def exceed_memory(self) -> None: ...
-    def ended(self, job: "Job", code: int, line: str) -> None: ...
+    def ended(self, job: Job, code: int, line: str) -> None: ...
 
 
 class Job:
@@ -225,7 +225,7 @@ class Job:
         self.read = None if torn else writes
 
     @contextmanager
-    def restoring(self) -> Iterator["Target"]:
+    def restoring(self) -> Iterator[Target]:
         content = self.content
         self._check_write()
         content.writes, content.marked, content.filled = [], True, True
@@ -240,7 +240,7 @@ class Job:
             raise Failed("Input/output error", FailureCode.COMMAND_FAILED)
 
     @contextmanager
-    def testing(self, length: int, downloads: bool = False) -> Iterator["Target"]:
+    def testing(self, length: int, downloads: bool = False) -> Iterator[Target]:
         self.stand_in.writes = []
         yield Target(self.stand_in, self.run_command, lambda: None, is_test=True)
 

@@ -43,7 +43,7 @@ RESUMING = (od.CommandVerb.PLAN_START, od.CommandVerb.PLAN_CONTINUE, od.CommandV
 class Operator:
     """Each command reaches the core some time after the listing that it carries."""
 
-    def __init__(self, world: "World") -> None:
+    def __init__(self, world: World) -> None:
         self.processes: list[Process] = []
         self.restoring: dict[str, tuple[float, Future[Reply], object]] = {}
         """By backup, when its restore was last typed, the answer, and the scheduler that got it."""
@@ -78,10 +78,10 @@ class Operator:
         target: str,
         then: Callable[[], None] = lambda: None,
         **fields: Any,
-    ) -> "Future[Reply]":
+    ) -> Future[Reply]:
         """Type a command; `then` follows if it is carried out."""
 
-        def answered(told: "Future[Reply]") -> None:
+        def answered(told: Future[Reply]) -> None:
             self._world.seen.add(f"{verb}: {told.result().outcome.name}")
             if told.result().outcome is CommandOutcome.DONE:
                 then()
@@ -92,7 +92,7 @@ class Operator:
 
     # -- runs -----------------------------------------------------------------------------------
 
-    def back_up(self) -> "Future[Reply]":
+    def back_up(self) -> Future[Reply]:
         runs, typed = self._world.backups.runs, self._world.clock.now
         return self._order(od.CommandVerb.PLAN_START, BACK_UP, lambda: runs.started(typed))
 
@@ -108,11 +108,11 @@ class Operator:
     def stop(self, pick: int) -> None:
         self._order(od.CommandVerb.PLAN_STOP, BACK_UP if pick % 4 else VERIFY)
 
-    def ordered(self, verb: od.CommandVerb, plan: str, answer: "Future[Reply]") -> None:
+    def ordered(self, verb: od.CommandVerb, plan: str, answer: Future[Reply]) -> None:
         """Follow the commands that suspend and resume a schedule, whichever part has sent them."""
         runs, starts = self._world.backups.runs, self._starts
 
-        def stopped(told: "Future[Reply]") -> None:
+        def stopped(told: Future[Reply]) -> None:
             if told.result().outcome is CommandOutcome.DONE:
                 runs.stopped = self._starts == starts
 
@@ -160,7 +160,7 @@ class Operator:
         else:
             later()
 
-    def _restore(self, backup: Backup, found: BackupListing, force: bool) -> "Future[Reply]":
+    def _restore(self, backup: Backup, found: BackupListing, force: bool) -> Future[Reply]:
         """`force` skips the checks. It is never typed for a run of another `count`."""
         world = self._world
         run = [
@@ -176,7 +176,7 @@ class Operator:
             od.RestorePod(backup.id, found, self._room(), force, together, until=until)
         )
 
-    def send_restore(self, command: od.RestorePod) -> "Future[Reply]":
+    def send_restore(self, command: od.RestorePod) -> Future[Reply]:
         world, id_, force = self._world, command.target, command.force
         world.backups.restores.asked.add(id_)
         if force:
@@ -247,7 +247,7 @@ class Operator:
 class _Deletion(Process):
     """The API removes a backup, and ends with its scheduler."""
 
-    def __init__(self, world: "World", backup: Backup) -> None:
+    def __init__(self, world: World, backup: Backup) -> None:
         scheduler, self._world = world.newest, world
         self.password = world.backups.site.password
         super().__init__(world.clock, lambda: self._remove(backup), lambda: scheduler.alive)

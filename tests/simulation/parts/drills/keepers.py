@@ -12,7 +12,7 @@ SESSION_SECONDS = 10.0
 class Keeper:
     """Runs `cmd`, if it has one, and then `undo` until that succeeds. It outlives its scheduler."""
 
-    def __init__(self, keepers: "Keepers", order: ef.BeginFault | ef.UndoFault) -> None:
+    def __init__(self, keepers: Keepers, order: ef.BeginFault | ef.UndoFault) -> None:
         self._all, self._clock, self._order = keepers, keepers.world.drills.clock, order
         self._results: list[tuple[bool, str, float]] = []
         self._listener = None

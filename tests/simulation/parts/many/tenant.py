@@ -47,7 +47,7 @@ class Share:
     def post(self, event: ev.Event) -> None:
         self._scheduler.post(event)
 
-    def order(self, order: od.Command | od.DefineService) -> "Future[ef.Reply]":
+    def order(self, order: od.Command | od.DefineService) -> Future[ef.Reply]:
         if isinstance(order, od.Command):
             order = replace(order, id=f"{self._name} {order.id}", service=self._name)
         return self._scheduler.order(order)
@@ -110,7 +110,7 @@ class Tenant(World):
         self._updates += 1
         self._change_to(self._version(self._updates, pick))
 
-    def roll_back(self, command: od.DefineService) -> "Future[ef.Reply]":
+    def roll_back(self, command: od.DefineService) -> Future[ef.Reply]:
         self._change_to(next(e for e in self._earlier if e.spec(PRINCIPAL) == command.spec))
         return self._answered[-1]
 

@@ -24,7 +24,7 @@ AFTERMATH_SECONDS = 90.0
 class PauseJudge:
     """`disturbed` is the time of the last fault or order that is not about a copy."""
 
-    def __init__(self, world: "World") -> None:
+    def __init__(self, world: World) -> None:
         self.disturbed = -AFTERMATH_SECONDS
         self._world = world
         self._hindered = 0.0

@@ -55,7 +55,7 @@ class Moment(StrEnum):
 class End:
     """A receiver or a sender that has started."""
 
-    def __init__(self, agent: "MoveAgent", executor: Executor, task: Task, data: Data) -> None:
+    def __init__(self, agent: MoveAgent, executor: Executor, task: Task, data: Data) -> None:
         launch = TaskLaunch.decode(task.info["data"])
         assert launch.transfer is not None
         self.agent, self.executor, self.task, self.transfer = agent, executor, task, launch.transfer

@@ -38,7 +38,7 @@ class Mount:
 
     attachment: Attachment
     client: Client
-    agent: "StorageAgent"
+    agent: StorageAgent
     pod: str
     since: float
     mounted: bool = False
@@ -64,7 +64,7 @@ def attachments_of(executor: Executor) -> list[Attachment]:
 class Driver:
     """A `Host` for one executor. `travel` lets time pass, and raises if the storage is cut off."""
 
-    def __init__(self, agent: "StorageAgent", pod: str, travel: Callable[[], None]) -> None:
+    def __init__(self, agent: StorageAgent, pod: str, travel: Callable[[], None]) -> None:
         self.name = agent.hostname
         self.mounts: dict[str, Mount] = {}
         self._agent, self._pod, self._travel = agent, pod, travel

@@ -40,7 +40,7 @@ class FailoverJudge:
     """`executors` are the ids of those that were left behind. While it is `calm`, each agent that
     runs makes offers, so the nearest must be chosen that a policy `allows`."""
 
-    def __init__(self, judge: "StorageJudge") -> None:
+    def __init__(self, judge: StorageJudge) -> None:
         self.executors: set[str] = set()
         self.last: dict[str, float] = defaultdict(lambda: -1.0)
         """By instance, when it has last failed over."""

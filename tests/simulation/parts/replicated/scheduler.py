@@ -42,13 +42,13 @@ def carried_out(pool: Pool, question: ef.AskStorage) -> ev.StorageAnswered:
 class Requests:
     """The next inspections and changes meet the `mishaps`, each with a number of seconds."""
 
-    def __init__(self, world: "World", cluster: Cluster) -> None:
+    def __init__(self, world: World, cluster: Cluster) -> None:
         self.mishaps: dict[bool, list[tuple[Mishap, float]]] = {True: [], False: []}
         """By whether they wait for a change."""
         self.changes: list[ef.AskStorage] = []
         self._world, self._cluster = world, cluster
 
-    def send(self, question: ef.AskStorage, scheduler: "StorageScheduler | None") -> None:
+    def send(self, question: ef.AskStorage, scheduler: StorageScheduler | None) -> None:
         """Without a `scheduler` nobody waits for the answer."""
         clock, changes = self._world.storage.clock, not isinstance(question.request, ask.Inspect)
         mishap, seconds = self.mishaps[changes].pop(0) if self.mishaps[changes] else (None, 0.0)

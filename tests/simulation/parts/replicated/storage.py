@@ -53,7 +53,7 @@ class Content:
     policy: str = ""
     hidden: str = ""
 
-    def copy(self) -> "Content":
+    def copy(self) -> Content:
         return replace(self, writes=list(self.writes))
 
 
@@ -71,8 +71,8 @@ class Image:
 class Watch:
     """Is told what happens in the cluster, just before it does."""
 
-    def writing(self, client: "Client") -> None: ...
-    def blocking(self, client: "Client") -> None: ...
+    def writing(self, client: Client) -> None: ...
+    def blocking(self, client: Client) -> None: ...
     def removing(self, image: Image, claim: Claim | None) -> None: ...
     def taking(self, image: Image, snapshot: str) -> None: ...
     def cloning(self, image: Image, snapshot: str, made: Image) -> None: ...
@@ -138,7 +138,7 @@ class Cluster:
         for address in [a for a in self.blocklist if self.blocked_for(a) <= CEPHS_OWN_SECONDS]:
             del self.blocklist[address]
 
-    def connect(self, image: str) -> "Client":
+    def connect(self, image: str) -> Client:
         if image not in self.images:
             raise StorageError(Fault.MISSING, f"the image {image} does not exist")
         client = Client(self, self.images[image], f"client/{len(self.clients) + 1}")

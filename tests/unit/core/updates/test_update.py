@@ -47,7 +47,7 @@ class Service:
         self.store = MemoryStore()
         self.now = 1000.0
 
-    def lead(self, start: SchedulerStart) -> "Service":
+    def lead(self, start: SchedulerStart) -> Service:
         """A scheduler that was started like this leads from now on."""
         self.now += 1.0
 

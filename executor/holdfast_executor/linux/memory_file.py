@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ctypes
 import os
 
 _CLOSE_ON_EXEC = 1
@@ -14,6 +13,8 @@ def create(name: str) -> int:
     number = _SYSTEM_CALLS.get(os.uname().machine)
     if hasattr(os, "memfd_create") or number is None:
         return os.memfd_create(name)
+    import ctypes  # slow, and a failover waits for each import
+
     call = ctypes.CDLL(None, use_errno=True).syscall
     file: int = call(ctypes.c_long(number), name.encode(), ctypes.c_long(_CLOSE_ON_EXEC))
     if file < 0:
