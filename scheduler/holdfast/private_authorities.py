@@ -5,6 +5,7 @@ By default, Python also enforces the formal rules of RFC 5280. Many private auth
 host name are checked either way.
 """
 
+import _ssl
 import ssl
 
 import urllib3.util.ssl_
@@ -15,5 +16,5 @@ def accept() -> None:
 
     This changes the defaults, because urllib3 and Apprise make their contexts themselves.
     """
-    for module in (ssl, urllib3.util.ssl_):
+    for module in (_ssl, urllib3.util.ssl_):
         vars(module)["VERIFY_X509_STRICT"] = ssl.VERIFY_DEFAULT

@@ -28,6 +28,7 @@ USES = {
             import os, ssl, sys, zoneinfo
             for name in os.listdir(sys.path[3]): __import__(name.split(".")[0])
             assert ssl.create_default_context().get_ca_certs()
+            assert not ssl.create_default_context().verify_flags & ssl.VERIFY_X509_STRICT
             assert zoneinfo.ZoneInfo("Europe/Berlin")'
         SSL_CERT_FILE=own python3 -c 'import os; assert os.environ["SSL_CERT_FILE"] == "own"'
         python3 -vc 'import json' 2>&1 | grep "code object from .*json.*pyc"

@@ -30,7 +30,7 @@ class Framework:
     def __init__(
         self, info: Json, detector: LeaderDetector, access: Access, probes: Probes
     ) -> None:
-        self.info = info | {"checkpoint": False, "failover_timeout": 0}
+        self.info: Json = info | {"checkpoint": False, "failover_timeout": 0}
         self.connection = SchedulerConnection(lambda: self.info, detector, self, access=access)
         self.probes = probes
         self.interrupted = False
