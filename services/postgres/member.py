@@ -637,8 +637,12 @@ if __name__ == "__main__":
     # libpq looks for files in the home folder, and that of the agent's user may be closed.
     os.environ["HOME"] = os.getcwd()
     commands: Dict[str, Callable[..., None]] = {
-        **{"create": create, "users": users, "run": run, "watch": watch},
-        **{"ready": ready, "replica": replica},
+        "create": create,
+        "users": users,
+        "run": run,
+        "watch": watch,
+        "ready": ready,
+        "replica": replica,
     }
     if len(sys.argv) < 2 or sys.argv[1] not in commands:
         sys.exit(f"usage: python3 member.py {'|'.join(commands)}")

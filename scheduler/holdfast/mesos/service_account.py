@@ -193,4 +193,4 @@ def _signed(credential: Credential, ends: float) -> str:
     import jwt
 
     claims = {"uid": credential.uid, "exp": int(ends)}
-    return jwt.encode(claims, credential.private_key, algorithm="RS256")
+    return jwt.encode(claims, jwt.Key.load(credential.private_key, "RS256"))

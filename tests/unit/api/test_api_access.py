@@ -102,7 +102,7 @@ def bearer(token: str) -> dict[str, str]:
 
 def dcos(uid: str = "boss", key: Any = KEY, seconds: float = 3600, **more: Any) -> str:
     claims = {"uid": uid, "exp": time.time() + seconds}
-    return jwt.encode(claims, key, algorithm=more.pop("algorithm", "RS256"), **more)
+    return jwt.encode(claims, jwt.Key.load(key, more.pop("algorithm", "RS256")), **more)
 
 
 @pytest.mark.parametrize(
@@ -195,7 +195,10 @@ def test_an_executor_is_let_in_by_its_own_token_alone(client: TestClient) -> Non
         (bearer(dcos(key=OTHER_KEY)), "signed with an unknown key"),
         (bearer(dcos(key="x" * 64, algorithm="HS256")), "nor a valid DC/OS token"),
         (bearer("a.b.c"), "nor a valid DC/OS token"),
-        (bearer(jwt.encode({"uid": "boss"}, KEY, algorithm="RS256")), "nor a valid DC/OS token"),
+        (
+            bearer(jwt.encode({"uid": "boss"}, jwt.Key.load(KEY, "RS256"))),
+            "nor a valid DC/OS token",
+        ),
         (bearer(digest_of("t-operator")), "The token is unknown"),
     ],
 )

@@ -43,7 +43,7 @@ def token_server(folder, address="127.0.0.1"):
     basic = f"Basic {base64.b64encode(f'{USER}:{PASSWORD}'.encode()).decode()}"
     with answering(address=address) as logins:
         logins.body = json.dumps(
-            {"token": jwt.encode(claims, key, "ES256", {"x5c": chain})}
+            {"token": jwt.encode(claims, jwt.Key.load(key, "ES256"), headers={"x5c": chain})}
         ).encode()
         logins.judge = lambda asked: None if asked.headers.get("Authorization") == basic else 401
         token = {"realm": f"{logins.url}/token", "service": "images", "issuer": "test"}

@@ -62,7 +62,7 @@ class LoginServer:
     def accepts(self, token: str) -> bool:
         """Whether it gave the token, as an authenticator would check: by signature and time."""
         try:
-            jwt.decode(token, self._signer.public_key(), algorithms=["RS256"])
+            jwt.decode(token, jwt.Key.load(self._signer.public_key(), "RS256"))
         except jwt.PyJWTError:
             return False
         return True
@@ -78,8 +78,7 @@ class LoginServer:
         try:
             claims = jwt.decode(
                 body["token"],
-                self.key.public_key(),
-                algorithms=["RS256"],
+                jwt.Key.load(self.key.public_key(), "RS256"),
                 options={"require": ["exp", "uid"]},
             )
         except jwt.PyJWTError as error:
@@ -88,7 +87,7 @@ class LoginServer:
             return 401, {"title": "no such account"}
         ends = time.time() + self.token_seconds
         token = jwt.encode(
-            {"uid": UID, "exp": ends, "n": self.attempts}, self._signer, algorithm="RS256"
+            {"uid": UID, "exp": ends, "n": self.attempts}, jwt.Key.load(self._signer, "RS256")
         )
         self.tokens.append(token)
         return 200, {"token": token}

@@ -252,7 +252,9 @@ def _signed_uid(token: str, accounts: Accounts) -> str:
             if named is None or key_id in (named, None):
                 with suppress(jwt.InvalidSignatureError):  # another key may have signed it
                     claims = jwt.decode(
-                        token, key, ["RS256"], {"require": ["exp", "uid"], "verify_aud": False}
+                        token,
+                        jwt.Key.load(key, "RS256"),
+                        options={"require": ["exp", "uid"], "verify_aud": False},
                     )
                     return str(claims["uid"])
     except jwt.ExpiredSignatureError:
