@@ -588,7 +588,9 @@ class Cluster:
     def _trust(self) -> mesos_view.Trust:
         if not self.spec.tls:
             return None
-        return with_mesos_ciphers(ssl.create_default_context(cafile=self.authority))
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.load_verify_locations(self.authority)
+        return with_mesos_ciphers(context)
 
     def _wait(
         self,

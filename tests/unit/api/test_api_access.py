@@ -238,7 +238,7 @@ def test_keys_may_be_a_jwks(file: Path, source: Source) -> None:
 @pytest.mark.parametrize("path", ["/v1/health", "/v1/artifacts/executor.pyz", "/openapi.json"])
 def test_what_agents_and_marathon_fetch_stays_open(client: TestClient, path: str) -> None:
     assert client.get(path).status_code in (200, 202)
-    assert client.head(path).status_code in (200, 405)
+    assert client.head(path).status_code in (200, 202)
 
 
 @pytest.mark.parametrize("path", ["/", "/v1/metrics", "/v1/metrics/prometheus", "/v1/health/",

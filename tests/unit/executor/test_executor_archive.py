@@ -106,7 +106,9 @@ def test_nothing_runs_of_an_archive_that_was_replaced(archive: Path, tmp_path: P
 def test_it_starts_where_memory_has_no_files(archive: Path, tmp_path: Path) -> None:
     """As on Linux before 3.17. It then imports all modules before a task can change the archive."""
     shutil.copy(archive, tmp_path)
-    program = "import os\ndel os.memfd_create\n" + START.replace("syscall(319", "syscall(9999")
+    program = "import os\nvars(os).pop('memfd_create', None)\n" + START.replace(
+        "syscall(319", "syscall(9999"
+    )
     program = program.replace(
         "sys.exit(main())", "code = main(); print(*sys.modules); sys.exit(code)"
     )

@@ -40,7 +40,7 @@ def test_pip_is_told_to_install_the_checkout() -> None:
         for what in installed(command)
     }
     assert ("docs/install/installing.md", ".") in found
-    known = re.compile(r"\.(\[[\w$]+\]|/\w+)?|setuptools>=\d+")
+    known = re.compile(r"\.(\[[\w$]+\]|/\w+)?|setuptools>=\d+|py-rattler")
     assert not [each for each in found if not known.fullmatch(each[1])]
 
 

@@ -1,7 +1,6 @@
 """Renaming what a library needs, on a small library built here byte by byte."""
 
 import ctypes
-import ctypes.util
 import struct
 from pathlib import Path
 
@@ -99,21 +98,18 @@ def test_a_library_that_needs_nothing_outdated_is_refused() -> None:
 
 
 def test_jump_slots_are_found_by_the_names_of_functions() -> None:
-    """In the C library of this Python's own process, whose addresses can be compared."""
-    path = ctypes.util.find_library("ssl")
-    assert path
-    library = ctypes.CDLL(path)
+    """In a library of this process, whose addresses can be compared. Python may bring its own
+    OpenSSL, so this takes one that only Debian has."""
+    library = ctypes.CDLL("libevent_pthreads-2.1.so.7")
     with open("/proc/self/maps") as maps:
-        line = next(line for line in maps if path in line)
+        line = next(line for line in maps if "libevent_pthreads" in line)
     file, base = line.split()[-1], int(line.split("-")[0], 16)
-    functions = {b"BIO_free_all", b"EVP_PKEY_free"}
+    functions = {b"evthread_set_id_callback", b"evthread_set_lock_callbacks"}
     slots = elf.jump_slots(Path(file).read_bytes(), {*functions, b"not_there"})
     assert slots.keys() == functions
-    crypto = ctypes.CDLL(ctypes.util.find_library("crypto"))
-    assert library
     for name in functions:
         bound = ctypes.c_uint64.from_address(base + slots[name]).value
-        assert bound == ctypes.cast(crypto[name.decode()], ctypes.c_void_p).value
+        assert bound == ctypes.cast(library[name.decode()], ctypes.c_void_p).value
 
 
 def test_a_library_without_a_jump_table_is_refused() -> None:
