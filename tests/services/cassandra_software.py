@@ -23,8 +23,3 @@ def archive(version: str = DEFAULT) -> Path:
             release.add(jar, f"{top}/lib/{machine}/{jar.name}")
 
     return makers.archive(f"{top}-bin", (server, crypto), fill)
-
-
-def java_11() -> Path:
-    """Return a JAVA_HOME for Cassandra 4.1."""
-    return makers.conda("openjdk=11") / "lib/jvm"

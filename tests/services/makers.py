@@ -51,6 +51,17 @@ def conda(*packages: str) -> Path:
     return cached(packages[0].replace("=", "-"), packages, install) / "env"
 
 
+def java_home(version: int) -> Path:
+    """Return a JAVA_HOME for a server that does not run on the machine's own Java."""
+    return conda(f"openjdk={version}") / "lib/jvm"
+
+
+def java_archive(version: int) -> Path:
+    """Return a JRE_URI with that Java."""
+    script = f'#!/bin/sh\nexec {java_home(version)}/bin/java "$@"\n'
+    return archive(f"jre-{version}", script, lambda jre: add_text(jre, "jre/bin/java", script))
+
+
 def debian(package: str, suite: str) -> Path:
     """Return the files of a package of another release of Debian. Nothing is installed."""
 

@@ -16,7 +16,7 @@ import pytest
 from holdfast.ready_made.services.cassandra.cql import QUORUM, Access, Connection, CqlError
 from holdfast.service.load import load
 from tests.cluster.running_service import holdfast, wait_until
-from tests.services import cassandra_software, harness, looks
+from tests.services import cassandra_software, harness, looks, makers
 from tests.services.harness import Service, Write, Writes
 
 pytestmark = harness.needs("java", "restic")
@@ -162,7 +162,7 @@ def test_java_takes_the_default_options(tmp_path: Path, version: str, java: int)
         **load(harness.SERVICES / "cassandra/svc.yml", SMALL).pods[0].task("server").env,
         **{"POD_INSTANCE": NODES[0], "POD_INSTANCE_INDEX": "0", "MESOS_CONTAINER_IP": "127.0.0.1"},
         **{"PATH": os.environ["PATH"], "PYTHONPATH": ":".join(map(str, folders))},
-        "JAVA_HOME": str(cassandra_software.java_11()) if java == 11 else "",
+        "JAVA_HOME": str(makers.java_home(11)) if java == 11 else "",
         "JVM_OPTIONS": "-version",
     }
     script = (

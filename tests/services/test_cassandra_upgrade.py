@@ -1,7 +1,6 @@
 """services/cassandra goes from 4.1 to 5.0 under a writing client, and not back."""
 
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -25,14 +24,6 @@ from tests.services.test_cassandra import (
 )
 
 pytestmark = harness.needs("java", "restic")
-
-
-def java_archive() -> Path:
-    """Return a JRE_URI with a Java 11, on which both releases run."""
-    script = f'#!/bin/sh\nexec {cassandra_software.java_11()}/bin/java "$@"\n'
-    return makers.archive(
-        "jre-11", script, lambda jre: makers.add_text(jre, "jre/bin/java", script)
-    )
 
 
 def update(service: Service, version: str) -> None:
@@ -72,7 +63,7 @@ def refusal(service: Service, command: str) -> str:
 @pytest.fixture(scope="module")
 def ring(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
     settings = {"CASSANDRA_URI": str(cassandra_software.archive(FORMER)), **SMALL}
-    settings |= {"JRE_URI": str(java_archive()), "INSECURE_JMX": "true"}
+    settings |= {"JRE_URI": str(makers.java_archive(11)), "INSECURE_JMX": "true"}
     settings["BACKUP_REPOSITORY"] = "archive"
     folder = tmp_path_factory.mktemp("cassandra-upgrade")
     with harness.deployed("cassandra", folder, settings, {"password": PASSWORD}) as service:

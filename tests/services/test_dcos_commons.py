@@ -19,7 +19,7 @@ from kafka import KafkaProducer
 from holdfast_playground import network
 from holdfast_playground.cluster import Cluster
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
-from tests.services import harness, kafka_software, old_hadoop
+from tests.services import harness, kafka_software, makers, old_hadoop
 
 SOURCE = os.environ.get("DCOS_COMMONS", "https://github.com/mesosphere/dcos-commons")
 """Or a clone of it."""
@@ -122,7 +122,7 @@ def imported(
 
 def java(folder: Path) -> Path:
     """Return an archive with the folders that the packages look for."""
-    home = Path(str(shutil.which("java"))).resolve().parents[1]
+    home = makers.java_home(17)  # the old servers run on no later one with long-term support
     with tarfile.open(folder / "java.tar", "w") as archive:
         for name, target in {"jdk/bin": home / "bin", "jdk/jre": home, "jre": home}.items():
             link = tarfile.TarInfo(name)

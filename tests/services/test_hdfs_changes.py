@@ -12,7 +12,7 @@ import requests
 
 from holdfast_playground.cluster import ClusterSpec
 from tests.cluster.running_service import holdfast
-from tests.services import harness, hdfs_software
+from tests.services import harness, hdfs_software, makers
 from tests.services.harness import Service, Writes
 from tests.services.hdfs_software import DEFAULT, EARLIER
 from tests.services.test_hdfs import ERRORS, Files, active, faults, info, inside, settings, shell
@@ -29,6 +29,8 @@ def deployed(folder: Path, release: str) -> AbstractContextManager[Service]:
     """Run the service on disks so small that the balancer sees a difference."""
     given = {**settings(release), "BALANCER_THRESHOLD": "1"}
     del given["BACKUP_REPOSITORY"]
+    if release == EARLIER:
+        given["JRE_URI"] = str(makers.java_archive(17))  # both releases run on it
     spec = ClusterSpec(agents=4, ping_timeout_seconds=2, agent_disk_mb=5000)
     return harness.deployed("hdfs", folder, given, {}, spec)
 
