@@ -94,7 +94,11 @@ def installed(*patterns):
 def with_libraries(*patterns):
     """Return these programs and their shared libraries, for an image whose /lib is a link."""
     programs = installed(*patterns)
-    needed = subprocess.check_output(["ldd", *programs.values()], text=True)
+    # An image has no ld.so.cache, so ignore this machine's, which may name other folders.
+    loader = ("/lib64/ld-linux-x86-64.so.2", "--inhibit-cache", "--list")
+    needed = "".join(
+        subprocess.check_output([*loader, program], text=True) for program in programs.values()
+    )
     libraries = re.findall(r"(/\S+) \(0x", needed)
     return programs | {f"usr{each.removeprefix('/usr')}": Path(each) for each in libraries}
 

@@ -5,6 +5,7 @@ import base64
 import json
 import os
 import socket
+import threading
 import time
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
@@ -520,15 +521,18 @@ def test_wrong_passwords_keep_nobody_waiting(monkeypatch: pytest.MonkeyPatch) ->
     """40 clients that guess, and then one that knows the password, from the same address."""
     monkeypatch.setattr(passwords, "HOLD_SECONDS", 0.0)
     known = Credentials({"ann": User(Role.OPERATOR, CHEAP.hash("right"))}, {}, None)
-    checked, is_password = [], Credentials.is_password
+    checked, is_password, all_have_asked = [], Credentials.is_password, threading.Event()
 
     def noted(self: Credentials, name: str, password: str) -> bool:
+        assert all_have_asked.wait(60)
         checked.append(password)
         return is_password(self, name, password)
 
     async def ask(checks: PasswordChecks) -> list[bool]:
         tried = [*(f"wrong-{number}" for number in range(40)), "right"]
-        return await asyncio.gather(*(checks.is_right(known, "ann", p, "10.0.0.5") for p in tried))
+        answers = asyncio.gather(*(checks.is_right(known, "ann", p, "10.0.0.5") for p in tried))
+        asyncio.get_running_loop().call_soon(all_have_asked.set)
+        return await answers
 
     monkeypatch.setattr(Credentials, "is_password", noted)
     assert asyncio.run(ask(PasswordChecks())) == [False] * 40 + [True]
