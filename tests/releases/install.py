@@ -8,6 +8,7 @@ import os
 import shutil
 import subprocess
 import sys
+import sysconfig
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -15,6 +16,7 @@ import pytest
 
 from holdfast_playground.library import cache_directory
 from tests.releases.table import BY_VERSION, Release
+from tests.services import makers
 
 ROOT = Path(__file__).parents[2]
 
@@ -44,9 +46,8 @@ def installed(release: Release) -> Installation:
 
 
 def install(release: Release, cache: Path, repository: Path = ROOT) -> Installation:
-    """Install the release with the versions that it pinned, unless the cache has it."""
-    python = f"python{sys.version_info.major}.{sys.version_info.minor}"
-    folder = cache / f"holdfast-{release.version}-{release.commit[:8]}-{python}"
+    """Install the release with its own Python and libraries, unless the cache has it."""
+    folder = cache / f"holdfast-{release.version}-{release.commit[:8]}"
     found = Installation(folder / "source", folder / "venv" / "bin")
     cache.mkdir(parents=True, exist_ok=True)
     with (cache / f"{folder.name}.lock").open("w") as lock:
@@ -82,9 +83,19 @@ def _require_commit(release, repository):
     )
 
 
+def _python_of(source):
+    """Return the Python that a checkout names. Releases up to 0.17.0 ran on 3.11, and name none."""
+    named = source / ".python-version"
+    version = named.read_text().strip() if named.exists() else "3.11"
+    if version == sysconfig.get_python_version():
+        return Path(sys.executable).resolve()
+    debians = Path(f"/usr/bin/python{version}")
+    return debians if debians.exists() else makers.conda(f"python={version}") / "bin/python"
+
+
 def _make_venv(installation):
     # This Python's pip does the work, and modules are compiled when they are first imported.
-    _run(sys.executable, "-m", "venv", "--without-pip", installation.bin.parent)
+    _run(_python_of(installation.source), "-m", "venv", "--without-pip", installation.bin.parent)
     pip = [sys.executable, "-m", "pip", "--python", installation.bin / "python", "install"]
     pip += ["--no-compile", "--constraint", installation.source / "constraints.txt"]
     _run(*pip, "setuptools")
