@@ -18,7 +18,8 @@ BUILD = f"./package build dist --url {FILES}"
 
 def of_release(release):
     """Return a folder in the user's cache with `dist`, `deploy` and `services` of the release."""
-    source = installed(release).source
+    installation = installed(release)
+    source = installation.source
     folder = cache_directory().parent / "tests" / f"package-{release}-{release.commit[:8]}"
     with Path(f"{folder}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -26,6 +27,7 @@ def of_release(release):
             with tempfile.TemporaryDirectory(dir=folder.parent) as scratch:
                 checkout = shutil.copytree(source, Path(scratch) / "checkout", symlinks=True)
                 environment = {k: v for k, v in os.environ.items() if k != "PYTHONPATH"}
+                environment["PATH"] = f"{installation.bin}:{os.environ['PATH']}"  # its own Python
                 command = shlex.split(BUILD)
                 if (lock_file := checkout / "universe-package/runtimes.lock.json").exists():
                     command += runtimes.build_options(lock_file)
