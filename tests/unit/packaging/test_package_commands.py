@@ -34,7 +34,8 @@ def run(tmp_path: Path, elsewhere: Path) -> Run:
     checkout = tmp_path / "check out"
     (checkout / ".venv" / "bin").mkdir(parents=True)
     (checkout / "universe-package").symlink_to(HERE)
-    shutil.copy(ROOT / "package", checkout)
+    for name in ("package", ".python-version"):
+        shutil.copy(ROOT / name, checkout)
     for name, text in (("setup", "exit 0"), (".venv/bin/python", f'exec "{sys.executable}" "$@"')):
         (checkout / name).write_text(f"#!/bin/sh\n{text}\n")
         (checkout / name).chmod(0o755)
