@@ -86,8 +86,8 @@ def _connected(host: str, access: Access, seconds: float) -> socket.socket:
     if not access.authority:
         return plain
     try:
-        trust = ssl.create_default_context(cafile=access.authority)
-        trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
+        trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        trust.load_verify_locations(access.authority)
         return trust.wrap_socket(plain, server_hostname=host)
     except BaseException:
         plain.close()

@@ -260,8 +260,8 @@ def hosts_of(pod: str) -> List[str]:
 
 def own_certificate() -> ssl.SSLContext:
     """Return what a task of this service connects with. Kafka takes it for the user kafka."""
-    context = ssl.create_default_context(cafile="broker.ca")
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.load_verify_locations("broker.ca")
     context.load_cert_chain("broker.crt", "broker.key")
     return context
 

@@ -36,8 +36,8 @@ DELETE_RECORDS = (
 
 
 def with_password(address: Address) -> Connection:
-    trust = ssl.create_default_context(cafile="broker.ca")
-    trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
+    trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    trust.load_verify_locations("broker.ca")
     connection = Connection(*address, trust, ANSWER_SECONDS)
     connection.exchange(struct.pack(">hhihh5s", SASL_HANDSHAKE, 1, 1, -1, 5, b"PLAIN"))
     connection.ask("SaslAuthenticate", login=os.fsencode(f"\0kafka\0{os.environ['PASSWORD']}"))

@@ -37,8 +37,8 @@ class Client:
         self._connection = socket.create_connection((host, int(port)), instance.SECONDS)
         if authority:
             self._connection.recv(65536)  # what the server tells of itself before it encrypts
-            trust = ssl.create_default_context(cafile=authority)
-            trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
+            trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            trust.load_verify_locations(authority)
             self._connection = trust.wrap_socket(self._connection, server_hostname=host)
         self._lines = self._connection.makefile("rb")
         self.inbox = f"_INBOX.{uuid.uuid4().hex}"

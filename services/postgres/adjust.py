@@ -220,8 +220,8 @@ def wake_patroni() -> None:
     url = f"https://{HOST}:{os.environ['PATRONI_PORT']}/config"
     order = Request(url, b'{"holdfast_nothing": null}', {"Authorization": f"Basic {login}"})
     order.method = "PATCH"
-    trust = ssl.create_default_context(cafile="member.ca")
-    trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
+    trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    trust.load_verify_locations("member.ca")
     trusting = HTTPSHandler(context=trust)
     build_opener(ProxyHandler({}), trusting).open(order, timeout=SECONDS).close()
 

@@ -65,8 +65,8 @@ Members = Mapping[str, Mapping[str, Any]]
 
 @lru_cache(maxsize=None)
 def opener() -> urllib.request.OpenerDirector:
-    trust = ssl.create_default_context(cafile="member.ca")
-    trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
+    trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    trust.load_verify_locations("member.ca")
     return urllib.request.build_opener(
         urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust)
     )

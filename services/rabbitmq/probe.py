@@ -60,8 +60,8 @@ class Node(probing.Client):
         self._address, self._published = address, 0
         plain = socket.create_connection((address, int(os.environ["CLIENT_PORT"])), ANSWER_SECONDS)
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        trust = ssl.create_default_context(cafile="server.ca")
-        trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
+        trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        trust.load_verify_locations("server.ca")
         self._socket = trust.wrap_socket(plain, server_hostname=address)
         self._stream = self._socket.makefile("rb")
         self._socket.sendall(b"AMQP\0\0\x09\x01")

@@ -124,8 +124,8 @@ def of_clients() -> Iterator[Alert]:
 
 def greet(connection: socket.socket) -> None:
     """Return when the node takes the connection. The kernel does so also while the node is full."""
-    trust = ssl.create_default_context(cafile="server.ca")
-    trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
+    trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    trust.load_verify_locations("server.ca")
     with suppress(ssl.SSLError, ConnectionResetError):  # a refusal is an answer, too
         trust.wrap_socket(connection, server_hostname=instance.HOST).close()
 

@@ -24,8 +24,8 @@ class Connection:
     """To a server or a Sentinel; `port` is the name of a variable."""
 
     def __init__(self, host: str, port: str) -> None:
-        trust = ssl.create_default_context(cafile="server.ca")
-        trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
+        trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        trust.load_verify_locations("server.ca")
         plain = socket.create_connection((host, int(os.environ[port])))
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._socket = trust.wrap_socket(plain, server_hostname=host)

@@ -56,8 +56,8 @@ def answer_of(connection: HTTPSConnection) -> bytes:
 class Gateway(probing.Client):
     def __init__(self, address: str) -> None:
         self._address = address
-        self._trust = ssl.create_default_context(cafile=FILES[0])
-        self._trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
+        self._trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        self._trust.load_verify_locations(FILES[0])
         self._server = f"{address}:{os.environ['S3_PORT']}"
         self._s3 = HTTPSConnection(self._server, timeout=ANSWER_SECONDS, context=self._trust)
         self._has_bucket = False

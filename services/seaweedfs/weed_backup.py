@@ -68,8 +68,8 @@ class Servers:
 
     def __init__(self, port: str) -> None:
         authority, certificate = cluster.FILES
-        self._trust = ssl.create_default_context(cafile=authority)
-        self._trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
+        self._trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        self._trust.load_verify_locations(authority)
         self._trust.load_cert_chain(*certificate)
         self._port = int(os.environ[port])
         self._open: Dict[str, HTTPSConnection] = {}

@@ -55,8 +55,8 @@ def ask_any(hosts: Sequence[str], port: str, page: str) -> Any:
 
 def read_any_key(host: str) -> None:
     """Make a linearizable read from a member of etcd. Raises OSError."""
-    trust = ssl.create_default_context(cafile=FILES[0])
-    trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
+    trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    trust.load_verify_locations(FILES[0])
     trust.load_cert_chain(*FILES[1])
     opener = urllib.request.build_opener(
         urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust)

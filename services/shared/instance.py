@@ -97,16 +97,12 @@ def get(
     certificate: Optional[Tuple[str, str]] = None,
     **headers: str,
 ) -> str:
-    """Return the text at the URL. Raises OSError.
-
-    `authority` is the file that https trusts, `certificate` the files of this client's own.
-    """
-    trust = None
+    """Return the text at the URL. Raises OSError."""
+    trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     if authority:
-        trust = ssl.create_default_context(cafile=authority)
-        trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
-        if certificate:
-            trust.load_cert_chain(*certificate)
+        trust.load_verify_locations(authority)
+    if certificate:
+        trust.load_cert_chain(*certificate)
     opener = urllib.request.build_opener(
         urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust)
     )

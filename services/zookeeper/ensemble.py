@@ -30,8 +30,8 @@ MOST_HEAP_MB = 4096
 
 
 def connected(host: str) -> ssl.SSLSocket:
-    trust = ssl.create_default_context(cafile="server.ca")
-    trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
+    trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    trust.load_verify_locations("server.ca")
     trust.load_cert_chain("server.crt", "server.key")
     plain = socket.create_connection((host, int(os.environ["SECURE_PORT"])), instance.SECONDS)
     return trust.wrap_socket(plain, server_hostname=host)

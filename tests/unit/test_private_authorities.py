@@ -81,6 +81,7 @@ def test_a_client_trusts_the_given_authority_and_no_other(server, client):
 
 
 def test_each_default_context_on_agents_leaves_out_the_formal_rules():
+    """A plain `SSLContext(PROTOCOL_TLS_CLIENT)`, which the services use, never has them."""
     folders = ("services", "executor", "scheduler/holdfast/agent", "scheduler/holdfast/doctor")
     for file in collecting.files("**/*.py", *(ROOT / folder for folder in folders)):
         text = file.read_text()

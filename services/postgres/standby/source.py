@@ -121,8 +121,8 @@ def writer() -> Server:
 def settings(host: str, change: Optional[Settings] = None) -> Settings:
     """Return the settings of the source's Patroni, after a change of its keys under SITE, if any.
     Raises OSError, or Refused for a wrong password."""
-    trust = ssl.create_default_context(cafile=str(AUTHORITY))
-    trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # allows private authorities
+    trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    trust.load_verify_locations(str(AUTHORITY))
     trust.check_hostname = False  # as with verify-ca: the other site may be behind NAT
     opener = urllib.request.build_opener(
         urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust)
