@@ -32,8 +32,12 @@ def _prime_pairs(public_exponent, key_size):
 
 
 def yaml_events(text, Loader):
-    """Do what `yaml.parse` does, but run the slow parser only once for a valid text."""
-    events = _valid_events(text) if Loader is yaml.SafeLoader else None
+    """Do what `yaml.parse` does, but run the slow parser only once for a valid text.
+
+    Long texts test the limits of readers, which stop early. To parse all of one can take minutes.
+    """
+    is_usual = Loader is yaml.SafeLoader and len(text) < 80_000
+    events = _valid_events(text) if is_usual else None
     return iter(events or _parse(text, Loader))
 
 
