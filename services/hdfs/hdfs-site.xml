@@ -39,13 +39,11 @@ and PROPERTIES. All names such as name-0 are in the file `hosts` of the sandbox.
   <property><name>dfs.datanode.data.dir</name><value>${user.dir}/data/blocks</value></property>
   <!-- HDFS knows the disk, and not the volume. So it leaves 1 GB of the disk to the agent. -->
   <property><name>dfs.datanode.du.reserved</name><value>1073741824</value></property>
-  <property><name>dfs.datanode.address</name><value>{{MESOS_CONTAINER_IP}}:${data.port}</value></property>
+  <property><name>dfs.datanode.address</name><value>${data.address}</value></property>
   <property><name>dfs.datanode.http.address</name><value>{{MESOS_CONTAINER_IP}}:{{DATA_HTTP_PORT}}</value></property>
   <property><name>dfs.datanode.ipc.address</name><value>{{MESOS_CONTAINER_IP}}:{{DATA_IPC_PORT}}</value></property>
-  <!-- The address that the agent has for others, and not the one that a connection happens to have. -->
+  <!-- For HTTP and reports. Blocks do not go by it: a name node keeps giving out the former one (HDFS-17877). -->
   <property><name>dfs.datanode.hostname</name><value>{{MESOS_CONTAINER_IP}}</value></property>
-  <property><name>dfs.client.use.datanode.hostname</name><value>true</value></property>
-  <property><name>dfs.datanode.use.datanode.hostname</name><value>true</value></property>
   <property><name>dfs.namenode.datanode.registration.ip-hostname-check</name><value>false</value></property>
 
   <!-- A restore sets ACLs by WebHDFS, which otherwise refuses names such as ann@example.org. -->

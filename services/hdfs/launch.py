@@ -5,6 +5,7 @@ It needs Python 3.8 or later and nothing else.
 
 import os
 import shlex
+import socket
 from pathlib import Path
 from typing import List
 from xml.sax.saxutils import escape
@@ -92,15 +93,23 @@ def home() -> Path:
     return found[0].parents[3]
 
 
+def data_address() -> str:
+    """Return where a data node takes blocks. Name nodes give out the address that it calls from."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as route:
+        route.connect((addresses.address("name-0"), 1))  # This chooses a route, and sends nothing.
+        source = route.getsockname()[0]
+    # All data nodes of a playground have the same source address, so ports tell them apart.
+    port = int(os.environ["DATA_PORT"]) + (100 * int(INDEX) if IP.startswith("127.") else 0)
+    return f"{source}:{port}"
+
+
 def java(program: str, image: Path, *arguments: str) -> List[str]:
     """Return the command of one of Hadoop's programs. `image` is the folder of a name node."""
     hadoop = home()
     write_site()
-    # All data nodes of a playground have the same source address, so ports tell them apart.
-    port = int(os.environ["DATA_PORT"]) + (100 * int(INDEX) if IP.startswith("127.") else 0)
     system = {
         "name.dir": image.absolute(),
-        "data.port": port,
+        **({"data.address": data_address()} if program == "data" else {}),
         "jdk.net.hosts.file": HOSTS.absolute(),
         "sun.net.inetaddr.ttl": 5,
         "java.library.path": hadoop / "lib/native",

@@ -103,7 +103,7 @@ def may_leave(name: str) -> str:
         name, known, {**hadoop_state.name_node(leader), "Total": total}, time.time()
     ):
         return why
-    down = hadoop_state.first_down(list(staying_of(known)))
+    down = hadoop_state.first_down([each["xferaddr"] for each in staying_of(known).values()])
     return f"the data node at {down} does not answer. Bring it back, or replace it" if down else ""
 
 

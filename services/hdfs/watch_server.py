@@ -58,13 +58,14 @@ def may_stop(node: str) -> str:
 def relied_on(node: str, told: Dict[str, Any]) -> List[str]:
     """Return the addresses of the nodes that HDFS counts on in place of that one."""
     if node in JOURNALS:
-        others = (addresses.address(name) for name in JOURNALS if name != node)
-        return [f"{ip}:{os.environ['JOURNAL_PORT']}" for ip in others]
+        journals = (addresses.address(name) for name in JOURNALS if name != node)
+        return [f"{ip}:{os.environ['JOURNAL_PORT']}" for ip in journals]
     own = f"{addresses.address(node)}:"
     if f'"{own}' in told["DeadNodes"]:
         return []  # nothing changes for HDFS
     live = json.loads(told["LiveNodes"]).items()
-    return [at for at, each in live if not at.startswith(own) and not hadoop_state.has_left(each)]
+    others = (each for at, each in live if not at.startswith(own))
+    return [each["xferaddr"] for each in others if not hadoop_state.has_left(each)]
 
 
 def obstacle(node: str, told: Dict[str, Any]) -> str:

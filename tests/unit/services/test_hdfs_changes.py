@@ -41,7 +41,7 @@ def data_nodes(last="Decommissioned", **silent):
     states = ("In Service", "In Service", "In Service", last)
     return {
         f"10.0.0.{index}:9866": {"adminState": state, "lastContact": silent.get(f"d{index}", 1)}
-        | {"capacity": DISK, "usedSpace": 70}
+        | {"capacity": DISK, "usedSpace": 70, "xferaddr": f"10.0.0.{index}:9866"}
         for index, state in enumerate(states)
         if state
     }

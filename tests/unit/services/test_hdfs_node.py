@@ -121,13 +121,21 @@ def test_no_second_journal_node_is_taken_away(node: Node) -> None:
     assert program.watch_server.obstacle("journal-1", state) == "", "nothing depends on it"
 
 
+def test_a_data_node_takes_blocks_where_name_nodes_see_it(node):
+    """On loopback, every connection comes from 127.0.0.1."""
+    program = node("data-2", MESOS_CONTAINER_IP="127.0.0.6", DATA_PORT="9866")
+    Path("hosts").write_text("127.0.0.4 name-0\n")
+    assert program.launch.data_address() == "127.0.0.1:10066"
+
+
 @pytest.mark.parametrize("kind", ["data", "journal"])
 def test_no_node_stops_just_after_another_that_hdfs_still_counts_on(node, monkeypatch, kind):
     with socket.create_server(("127.0.0.5", 0)) as second:
         port = second.getsockname()[1]
         program = node(f"{kind}-1", JOURNAL_PORT=str(port))
         Path("hosts").write_text("".join(f"127.0.0.{4 + n} {kind}-{n}\n" for n in range(3)))
-        live = {f"127.0.0.{4 + n}:{port}": {"lastContact": 1} for n in range(3)}
+        servers = (f"127.0.0.{4 + n}:{port}" for n in range(3))
+        live = {at: {"lastContact": 1, "xferaddr": at} for at in servers}
         state = told(LiveNodes=json.dumps(live), NameJournalStatus="", State="active")
         monkeypatch.setattr(program.hadoop_state, "name_node", lambda _name: state)
         journal = {"TxnsWritten": 7}
