@@ -109,7 +109,8 @@ def java(program: str, image: Path, *arguments: str) -> List[str]:
     write_site()
     system = {
         "name.dir": image.absolute(),
-        **({"data.address": data_address()} if program == "data" else {}),
+        # Name nodes parse it too, for the usual port.
+        "data.address": data_address() if KIND == "data" else f"{IP}:{os.environ['DATA_PORT']}",
         "jdk.net.hosts.file": HOSTS.absolute(),
         "sun.net.inetaddr.ttl": 5,
         "java.library.path": hadoop / "lib/native",
