@@ -117,9 +117,9 @@ class NameNode:
 
 
 def address_of(data_node: bytes) -> Tuple[str, int]:
-    """Return the node's own name, which is its agent's address, and its port."""
+    """Return the node's IP address and port. Its host name is outdated after a move."""
     told = decode(decode(data_node)[1][0])
-    return told[2][0].decode(), told[4][0]
+    return told[1][0].decode(), told[4][0]
 
 
 def header_of(located: Message) -> bytes:
