@@ -6,6 +6,7 @@ It needs Python 3.8 or later and nothing else.
 import os
 import shlex
 import socket
+import zlib
 from pathlib import Path
 from typing import List
 from xml.sax.saxutils import escape
@@ -22,6 +23,7 @@ ROLLBACK_IMAGES = "current/fsimage_rollback_*"  # a name node has one while an u
 EXCLUDED = Path("excluded")  # a name node decommissions the data nodes in it
 BEGUN = Path("segment")  # the journal's last segment when it was started
 WANTED = Path("transaction")  # what a standby name node must read next
+PLAYGROUND_PORTS = range(10_000, 30_000)  # below those that the kernel assigns
 PACKAGES = ("java.io", "java.lang", "java.lang.reflect", "java.net", "java.nio", "java.util")
 UTF_8 = r"""name=$(locale -a 2>/dev/null | grep -aixE -m1 '(C|en_US)\.utf-?8')
 export LC_ALL=${name:-C.UTF-8}"""
@@ -98,8 +100,11 @@ def data_address() -> str:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as route:
         route.connect((addresses.address("name-0"), 1))  # This chooses a route, and sends nothing.
         source = route.getsockname()[0]
-    # All data nodes of a playground have the same source address, so ports tell them apart.
-    port = int(os.environ["DATA_PORT"]) + (100 * int(INDEX) if IP.startswith("127.") else 0)
+    port = int(os.environ["DATA_PORT"])
+    if IP.startswith("127."):
+        # The data nodes of all playgrounds call from 127.0.0.1, so ports must tell them apart.
+        playground = zlib.crc32(IP.rpartition(".")[0].encode())
+        port = PLAYGROUND_PORTS[(playground + port + 100 * int(INDEX)) % len(PLAYGROUND_PORTS)]
     return f"{source}:{port}"
 
 

@@ -123,9 +123,15 @@ def test_no_second_journal_node_is_taken_away(node: Node) -> None:
 
 def test_a_data_node_takes_blocks_where_name_nodes_see_it(node):
     """On loopback, every connection comes from 127.0.0.1."""
-    program = node("data-2", MESOS_CONTAINER_IP="127.0.0.6", DATA_PORT="9866")
-    Path("hosts").write_text("127.0.0.4 name-0\n")
-    assert program.launch.data_address() == "127.0.0.1:10066"
+
+    def address(name, ip):
+        Path("hosts").write_text("127.0.0.4 name-0\n")
+        return node(name, MESOS_CONTAINER_IP=ip, DATA_PORT="9866").launch.data_address()
+
+    first = address("data-0", "127.1.1.11")
+    assert first.startswith("127.0.0.1:")
+    assert address("data-0", "127.1.1.14") == first, "a move keeps it"
+    assert first not in (address("data-1", "127.1.1.12"), address("data-0", "127.1.2.11"))
 
 
 @pytest.mark.parametrize("kind", ["data", "journal"])
