@@ -119,6 +119,11 @@ def test_a_data_node_gets_blocks_and_leaves_only_when_all_are_elsewhere(service:
             "data-3 stays", lambda: data_node(service, "data-3")["adminState"] == "In Service"
         )
         set_copies(service, "/small", 3)
+        service.wait_for(
+            "the balancer runs for the node that stays",
+            lambda: "plan balance starts as run 2" in service.log,
+        )
+        harness.wait_complete(service, "balance")
         update(service, DATA_COUNT=3)
         await_gone(service)
         writes.note("growing and shrinking")
