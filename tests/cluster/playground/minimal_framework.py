@@ -13,6 +13,7 @@ EXECUTOR = Path(__file__).with_name("executor.py")
 ROLE = "probe"
 CAPABILITIES = ("MULTI_ROLE", "RESERVATION_REFINEMENT", "PARTITION_AWARE", "REGION_AWARE")
 VOLUME_ID = "probe-volume"
+RESERVATION = {"cpus": 0.2, "mem": 64.0, "disk": 64.0}
 NOTHING: dict[str, Any] = {"refuse_seconds": 0}
 
 
@@ -36,10 +37,18 @@ VOLUME = {
 }
 
 
-def volume_ids(offer: Mapping[str, Any]) -> list[str]:
-    """The persistent volumes of an offer."""
-    disks = (resource.get("disk", {}) for resource in offer["resources"])
-    return [disk["persistence"]["id"] for disk in disks if "persistence" in disk]
+def has_whole_reservation(offer: Mapping[str, Any]) -> bool:
+    """Return whether the offer has all that a launch has reserved.
+
+    The master takes back the resources of a task and those of its executor in separate steps, so
+    an offer can have the volume without the executor's share.
+    """
+    amounts = {
+        resource["name"]: resource["scalar"]["value"]
+        for resource in offer["resources"]
+        if resource.get("reservations")
+    }
+    return amounts == RESERVATION
 
 
 class Framework(Scheduler):
@@ -174,7 +183,7 @@ class Framework(Scheduler):
             "resources": [reserved("cpus", 0.1), reserved("mem", 32.0), VOLUME],
             "executor": executor,
         }
-        everything = [reserved("cpus", 0.2), reserved("mem", 64.0), reserved("disk", 64.0)]
+        everything = [reserved(name, amount) for name, amount in RESERVATION.items()]
         preparation = [
             {"type": "RESERVE", "reserve": {"resources": everything}},
             {"type": "CREATE", "create": {"volumes": [VOLUME]}},

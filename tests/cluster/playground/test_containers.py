@@ -11,7 +11,12 @@ from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.fixtures import ClusterFactory
 from holdfast_playground.launchers import choose
 from tests.cluster.playground import traces
-from tests.cluster.playground.minimal_framework import EXECUTOR, VOLUME_ID, Framework, volume_ids
+from tests.cluster.playground.minimal_framework import (
+    EXECUTOR,
+    VOLUME_ID,
+    Framework,
+    has_whole_reservation,
+)
 
 pytestmark = pytest.mark.slow
 
@@ -111,7 +116,7 @@ def test_power_loss_ends_all_and_gives_back_agent_and_volume(small: Cluster) -> 
 
         assert small.agent_ids() == ids
         framework.wait_for_state("t1", "TASK_FAILED")
-        again = framework.wait_for_offer(lambda o: VOLUME_ID in volume_ids(o))
+        again = framework.wait_for_offer(has_whole_reservation)
         assert again["hostname"] == agent.ip
         framework.launch_in(again, "t2", create=False)
         framework.wait_for_state("t2", "TASK_RUNNING")
