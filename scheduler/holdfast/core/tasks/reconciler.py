@@ -181,12 +181,15 @@ class Reconciler:
         self._inherited_asked_at.pop(task_id, None)
 
     def on_call_failed(self) -> None:
-        """Count the silence from the next question, because the last call may not have arrived.
+        """Count no question of the last repetition, because its call may not have arrived.
 
-        Tasks that were already silent before that call stay silent.
+        A task that an earlier repetition has asked for keeps the time of that question.
         """
-        last_call_at = self._last_repetition_at + self._backlog_seconds  # in normal time
-        self._first_asked_at = self._silent_questions(last_call_at)
+        self._first_asked_at = {
+            task_id: asked_at
+            for task_id, asked_at in self._first_asked_at.items()
+            if asked_at < self._last_repetition_at
+        }
 
     def on_subscribed(self) -> None:
         """Forget the times of earlier questions, because this may be another master.

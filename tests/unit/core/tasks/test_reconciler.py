@@ -91,6 +91,16 @@ def test_a_call_that_fails_slowly_makes_no_task_silent() -> None:
     assert list(reconciliation.silent_tasks(60.0)) == []
 
 
+def test_a_failed_repetition_does_not_delay_the_silence_of_a_task() -> None:
+    reconciliation = Reconciler()
+    reconciliation.start(["a"], 0.0)
+    assert list(asked(reconciliation, 0, 8)) == [0, 1, 3, 7]
+    reconciliation.on_call_failed()
+    assert list(reconciliation.silent_tasks(9.0)) == []
+    assert list(reconciliation.silent_tasks(10.0)) == ["a"]
+    assert reconciliation.is_settled(10.0)
+
+
 def questions(world: World, after: float) -> list[ef.Reconcile]:
     return [e for e in world.step(ev.Tick(), after=after) if isinstance(e, ef.Reconcile)]
 
