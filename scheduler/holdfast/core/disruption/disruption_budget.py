@@ -14,7 +14,7 @@ from such a mapping is healthy, so `down.get(name, True)` means "serves".
 The *ledger* has the records of the service in memory.
 """
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from immutables import Map
@@ -210,11 +210,15 @@ def find_budget_excess(
     also_down: Iterable[str] = (),
     unready: Collection[str] = (),
     overdue: Collection[str] = (),
+    *,
+    serving_surplus: Container[str] = (),
 ) -> BudgetExceeded | None:
     """Return why the instances `stopping` must not stop together; None if the budget allows it.
 
-    Stopping an instance is free if the instance does not serve, or is no longer wanted. The
-    instances `also_down` will be down at the same time for another reason.
+    Stopping an instance is free if the instance does not serve, or is no longer wanted. But the
+    instances `serving_surplus` count although they are not wanted: until a scale-in has removed
+    them, a quorum may need them. The instances `also_down` will be down at the same time for
+    another reason.
 
     The `unready` instances run, but no longer pass their readiness check. They count as down only
     if an instance that still passes its check is about to stop. So a check that all instances fail
@@ -226,7 +230,7 @@ def find_budget_excess(
     also_down_by_type = wanted_by_type(service, also_down)
     unready_by_type = wanted_by_type(service, unready)
     overdue_by_type = wanted_by_type(service, overdue)
-    for pod_type, names in wanted_by_type(service, stopping).items():
+    for pod_type, names in wanted_by_type(service, stopping, serving_surplus).items():
         excess = _excess_of_type(
             service.pod(pod_type),
             names,
@@ -277,8 +281,10 @@ def _excess_of_type(
     )
 
 
-def wanted_by_type(service: ServiceSpec, names: Iterable[str]) -> dict[str, list[str]]:
-    """Return the instances out of `names` that svc.yml asks for, grouped by pod type.
+def wanted_by_type(
+    service: ServiceSpec, names: Iterable[str], also: Container[str] = ()
+) -> dict[str, list[str]]:
+    """Return the instances out of `names` that svc.yml asks for or `also` has, by pod type.
 
     The types are in the order of svc.yml, and the instances are sorted by their index.
     """
@@ -290,7 +296,7 @@ def wanted_by_type(service: ServiceSpec, names: Iterable[str]) -> dict[str, list
         wanted_names = []
         for name in names_by_type.get(spec.type, ()):
             _, index = type_and_index(name)
-            if index < spec.count:
+            if index < spec.count or name in also:
                 wanted_names.append(name)
         if wanted_names:
             grouped[spec.type] = sorted(wanted_names, key=type_and_index)

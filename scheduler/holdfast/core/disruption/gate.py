@@ -60,6 +60,7 @@ from holdfast.core.records.external_writers import (
 )
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
+from holdfast.core.records.step_status import is_instance_serving
 from holdfast.core.replicated.guardrails import pod_volumes_breach
 from holdfast.core.replicated.hanging_writes import why_stop_would_hang
 from holdfast.core.replicated.supply import why_volumes_unusable
@@ -465,9 +466,24 @@ class Gate:
                 return f"{text}, and {pod.name} would go down" if text else ""
 
         excess = find_budget_excess(
-            ledger.service, down.current_of_type, stopping, also_down, *unreliable_sets
+            ledger.service,
+            down.current_of_type,
+            stopping,
+            also_down,
+            *unreliable_sets,
+            serving_surplus=[name for name in stopping if self._is_serving_surplus(name)],
         )
         return str(excess) if excess else ""
+
+    def _is_serving_surplus(self, name: str) -> bool:
+        """Return whether svc.yml no longer asks for the instance, but its servers still run."""
+        ledger = self._ledger
+        pod = ledger.pods.get(name)
+        if pod is None or ledger.position_if_wanted(name) is not None:
+            return False
+        task_names = {task.name for task in pod.tasks}
+        has_running_task = any(task.running for task in pod.tasks)
+        return has_running_task and is_instance_serving(ledger.spec_of(pod), pod, task_names)
 
     def _shared_obstacle(
         self,

@@ -358,6 +358,22 @@ def test_an_instance_that_leaves_waits_for_a_yes() -> None:
     assert "db-1" not in world.core.ledger.pods
 
 
+@pytest.mark.parametrize("serves", [True, False])
+def test_an_instance_that_has_yet_to_leave_restarts_within_the_budget(serves) -> None:
+    spec = guarded(3, allow_decommission=True)
+    world = world_of(spec)
+    world.start(with_pod(spec, count=2))
+    world.settle(3)
+    world.tell(False, "it has the last copy")
+    world.lose(1)
+    if not serves:
+        world.end("db-2-node")
+    world.command(od.CommandVerb.POD_RESTART, "db-2")
+    refusals = [reply for reply in world.replies if "max-unavailable" in str(reply)]
+    assert len(refusals) == serves
+    assert world.killed == []
+
+
 def test_what_no_plan_has_any_more_is_stopped_after_a_yes() -> None:
     both = build(
         task("node", volumes=DATA),
