@@ -471,6 +471,24 @@ def test_task_given_up_for_dead_is_killed_when_it_runs_after_all() -> None:
     assert of(ef.Kill, effects) == [ef.Kill(task_id, "agent-1")]
 
 
+@pytest.mark.parametrize("before", [[], [TaskState.UNREACHABLE]])
+@pytest.mark.parametrize("answer", [TaskState.GONE, TaskState.DROPPED])
+def test_a_lost_launch_is_killed_when_it_arrives_after_the_next(before, answer) -> None:
+    driver = Driver(service(1))
+    driver.subscribe()
+    reserved = reserved_by(driver, driver.offer(offer(1)))
+    late = driver.task_id("db-0")
+    for state in before:
+        driver.status(late, state)
+    driver(ev.StatusReceived(TaskStatus(late, answer, "agent-1", reason="REASON_RECONCILIATION")))
+    driver.offer(offer(1, reserved=reserved), after=20)
+    assert driver.task_id("db-0") != late
+
+    again = Driver(service(1), driver.store)
+    again.subscribe()
+    assert of(ef.Kill, again.status(late, TaskState.RUNNING)) == [ef.Kill(late, "agent-1")]
+
+
 def test_task_its_agent_forgot_may_have_written() -> None:
     driver = Driver(service(1))
     driver.subscribe()

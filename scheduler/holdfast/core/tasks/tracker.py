@@ -174,6 +174,7 @@ class TaskTracker:
         pod = self._with_newest_stamps(old_pod, pod, status)
         if pod is old_pod or pod == old_pod:
             return
+        self._give_up_lost_launches(old_pod, pod)
         if ended_unnoticed(status):
             # The agent no longer knows the task, so the records may be an old copy. They mark some
             # retired volumes as spare, because a move has copied their data, or because other
@@ -194,9 +195,26 @@ class TaskTracker:
             pod = _with_previous_failures(old_pod, pod, status.task_id)
         pod = self._with_newest_stamps(old_pod, pod, status)
         if pod != old_pod:
+            self._give_up_lost_launches(old_pod, pod)
             ledger.put_retired(replace(retired, former_record=pod))
         if is_live_status(status):
             self.kill(status.task_id, status.agent_id, now)
+
+    def _give_up_lost_launches(self, old_pod: Pod, pod: Pod) -> None:
+        """Store the ids of the tasks that Mesos has just reported as unknown before they got ready.
+
+        A partition may have held such a launch up, and it can still reach its agent after the next
+        launch has replaced its record. The task must then be killed. Without its id, the scheduler
+        would take the task for a sign of outdated records, and let it run beside its successor.
+        """
+        starting_ids = {task.id for task in old_pod.tasks if not (task.dead or task.ready)}
+        lost_ids = [
+            task.id
+            for task in pod.tasks
+            if task.state is TaskState.GONE and task.id in starting_ids
+        ]
+        if lost_ids:
+            self._ledger.give_up(lost_ids)
 
     def _on_transfer_status(self, status: TaskStatus, now: float) -> None:
         """Update the record of a move. Kill the task if it runs, but is not live in the record."""
