@@ -16,7 +16,8 @@ class TaskPlan(NamedTuple):
 
     `volumes` has all that is mounted in the sandbox; `persistent` has the pod's own volumes, with
     their settings. `replicated` are the paths of those that a storage keeps. `downloads` is the
-    executor's DOWNLOADS_LABEL. `in_subfolders` are the paths of encrypted MOUNT volumes.
+    executor's DOWNLOADS_LABEL. `in_subfolders` are the paths of encrypted MOUNT volumes, and
+    `external` those of the volumes of a Docker or CSI driver.
     """
 
     task_id: str
@@ -34,6 +35,7 @@ class TaskPlan(NamedTuple):
     downloads: str = ""
     in_subfolders: tuple[str, ...] = ()
     image_login: str = ""
+    external: tuple[str, ...] = ()
 
 
 class StartingTask(Protocol):

@@ -58,7 +58,13 @@ from holdfast_executor.volumes.fence_watch import FenceWatch
 from holdfast_executor.volumes.keyring import Keyring
 from holdfast_executor.volumes.last_sync import End, LastSync
 from holdfast_executor.volumes.mounted import why_not_mounted
-from holdfast_executor.volumes.paths import Volumes, in_subfolders, mounts_of, volumes_of
+from holdfast_executor.volumes.paths import (
+    Volumes,
+    external_volumes_of,
+    in_subfolders,
+    mounts_of,
+    volumes_of,
+)
 
 if TYPE_CHECKING:
     from holdfast_executor.containers.runner import ContainerRunner
@@ -138,6 +144,7 @@ class Supervisor:
         self._volumes: Volumes | None = None
         self._persistent: dict[str, Volume] = {}
         self._replicated: tuple[str, ...] = ()
+        self._external: tuple[str, ...] = ()
         self._in_subfolders: tuple[str, ...] = ()
         self._labels: dict[str, str] = {}
         self._watch = FenceWatch(reactor, self._groups, self._on_fenced, self._reporter.measure_now)
@@ -171,6 +178,7 @@ class Supervisor:
             self._volumes = Volumes(sandbox, [*volumes_of(executor), *mounts_of(executor)])
             self._persistent = {path: Volume(path, {}) for path in volumes_of(executor)}
             self._replicated = tuple(replicated_ids(executor))
+            self._external = external_volumes_of(executor.get("container", {}))
             labels = executor.get("labels", {}).get("labels", ())
             self._labels = {label["key"]: label.get("value", "") for label in labels}
             points = mount_points(executor).items()
@@ -388,6 +396,7 @@ class Supervisor:
             replicated=self._replicated,
             downloads=self._labels.get(DOWNLOADS_LABEL, ""),
             in_subfolders=self._in_subfolders,
+            external=self._external or external_volumes_of(launch.container or {}),
             image_login=image_login,
         )
 

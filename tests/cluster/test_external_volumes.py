@@ -6,8 +6,8 @@ import pytest
 
 from holdfast_playground import network
 from holdfast_playground.cluster import ClusterSpec, running
-from holdfast_playground.launchers import LINUX_ISOLATION, obstacle_to_linux
-from holdfast_playground.mesos_command import PATH
+from holdfast_playground.launchers import obstacle_to_linux
+from tests.cluster import folder_driver
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
 from tests.guides import script
 
@@ -32,43 +32,18 @@ pods:
         memory: 32
         cmd: while sleep 0.2; do echo "$MESOS_TASK_ID" >> data/log; done
 """
-DRIVER = """\
-#!/bin/sh
-if [ "$1" = mount ]; then
-  echo "mount $AGENT" >> {folder}/calls
-  echo {folder}/volume
-elif [ -e {folder}/busy ]; then
-  exit 1
-else
-  sleep 5
-  echo "unmount $AGENT" >> {folder}/calls
-fi
-"""
 
 
 def test_a_second_writer_starts_only_after_a_confirmation(tmp_path):
-    volume, programs = tmp_path / "volume", tmp_path / "bin"
-    volume.mkdir()
-    programs.mkdir()
-    (programs / "dvdcli").write_text(DRIVER.format(folder=tmp_path))
-    (programs / "dvdcli").chmod(0o755)
+    volume = folder_driver.install(tmp_path)
     (tmp_path / "svc.yml").write_text(SERVICE)
     (volume / "log").touch()
     (volume / "log").chmod(0o666)
-    agents = tuple(
-        {
-            "MESOS_ISOLATION": f"{LINUX_ISOLATION},docker/volume",
-            "MESOS_DOCKER_VOLUME_CHECKPOINT_DIR": str(tmp_path / f"checkpoints-{number}"),
-            "PATH": f"{programs}:{PATH}",
-            "AGENT": str(number),
-        }
-        for number in (1, 2)
-    )
     spec = ClusterSpec(
         agents=2,
         launcher="linux",
         network_namespaces=True,
-        agent_settings=agents,
+        agent_settings=folder_driver.agent_settings(tmp_path, agents=2),
         ping_timeout_seconds=2,
         max_ping_timeouts=3,
     )

@@ -4,12 +4,13 @@ Mesos gives a volume to one executor only, except if an agent has forgotten the 
 may still run while the volume is offered again. The lock is flock(2) on the folder itself, so no
 extra file disturbs the service. It ends with the last process that has the folder open: the
 executor, or processes of its tasks, which inherit the lock and can outlive it.
+
+External volumes are protected by the lock of `instance_lock.py` instead.
 """
 
 from __future__ import annotations
 
 import errno
-import fcntl
 import os
 from collections.abc import Callable
 
@@ -18,6 +19,8 @@ from holdfast_executor.contract.mounts import ENV_MOUNTS
 from holdfast_executor.preparation import Failure, StartingTask, Step
 from holdfast_executor.reactor import Reactor, Timer
 from holdfast_executor.volumes.access import PASS_THROUGH, close_to_others, close_way_to
+from holdfast_executor.volumes.folder_lock import FolderLock
+from holdfast_executor.volumes.instance_lock import InstanceLock
 from holdfast_executor.volumes.lock_holders import holders
 from holdfast_executor.volumes.probe import has_files
 
@@ -26,8 +29,6 @@ PATIENCE = 15.0
 scheduler tries again.
 """
 LOOK_AGAIN = 0.2
-FIRST_DESCRIPTOR = 100
-"""Lower descriptors are left to the tasks: shell scripts redirect those with one digit."""
 CANNOT_LOCK = (errno.EBADF, errno.EINVAL, errno.ENOLCK, errno.ENOSYS, errno.EOPNOTSUPP)
 """Errors of file systems without locks on folders, such as some network file systems."""
 
@@ -48,7 +49,7 @@ class VolumeLocks(Step):
         self._reactor = reactor
         self._log = log
         self._patience = patience
-        self._wanted: dict[str, str] = {}
+        self._wanted: dict[str, FolderLock | InstanceLock] = {}
         self._locked: set[str] = set()
         self._deadline = 0.0
         self._timer: Timer | None = None
@@ -56,7 +57,10 @@ class VolumeLocks(Step):
     def prepare(self, task: StartingTask) -> None:
         for volume in task.plan.persistent:
             if volume.path not in self._locked:
-                self._wanted[volume.path] = os.path.join(task.plan.sandbox, volume.path)
+                self._wanted[volume.path] = FolderLock(os.path.join(task.plan.sandbox, volume.path))
+        external = ", ".join(task.plan.external)  # all of them have one lock
+        if external and external not in self._locked:
+            self._wanted[external] = InstanceLock(task.plan.sandbox)
         self.waiting.append(task)
         if len(self.waiting) == 1:
             self._deadline = self._reactor.now() + self._patience
@@ -98,7 +102,10 @@ class VolumeLocks(Step):
         Then the folder above the volume keeps other users out.
         """
         keeps_modes = launch.mounts or ENV_MOUNTS in launch.environment or launch.transfer
-        for name, folder in self._wanted.items():
+        for name, wanted in self._wanted.items():
+            if not isinstance(wanted, FolderLock):
+                continue
+            folder = wanted.folder
             try:
                 close_to_others(folder, bool(keeps_modes) and has_files(folder))
                 may_be_open = launch.container or os.stat(folder).st_mode & PASS_THROUGH
@@ -115,9 +122,9 @@ class VolumeLocks(Step):
 
     def _take(self) -> None:
         """Lock all free volumes; those locked by others stay in `_wanted`."""
-        for name, folder in list(self._wanted.items()):
+        for name, wanted in list(self._wanted.items()):
             try:
-                locked = lock(folder)
+                locked = wanted.take()
             except OSError as error:
                 if error.errno not in CANNOT_LOCK:
                     raise VolumeLockError(
@@ -138,7 +145,7 @@ class VolumeLocks(Step):
         return "; ".join(found)
 
     def _users(self, name: str) -> str:
-        processes = holders(self._wanted[name])
+        processes = holders(self._wanted[name].folder)
         if not processes:
             return "a process that is not visible from here"
         shown = ", ".join(f"{pid} ({command})" for pid, command in processes)
@@ -147,25 +154,3 @@ class VolumeLocks(Step):
     def _refuse(self, message: str) -> None:
         for task in self.take_waiting():
             task.fail(message)
-
-
-def lock(folder: str) -> bool:
-    """Lock a folder while this process or its children live; return False if another has locked it.
-
-    Raises OSError if it cannot be opened or locked.
-    """
-    opened = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        fcntl.flock(opened, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError as error:
-        os.close(opened)
-        if isinstance(error, BlockingIOError):
-            return False
-        raise
-    try:
-        fcntl.fcntl(opened, fcntl.F_DUPFD, FIRST_DESCRIPTOR)  # child processes inherit it
-    except OSError:  # the limit of descriptors is lower
-        os.set_inheritable(opened, True)
-    else:
-        os.close(opened)
-    return True

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from holdfast_executor.contract.encryption import volume_path
-from holdfast_executor.contract.replicated import mount_points, replicated_ids
+from holdfast_executor.contract.replicated import mount_points, replicated_ids, replicated_mounts
 
 
 class Volumes:
@@ -86,3 +86,14 @@ def mounts_of(executor: Mapping[str, Any]) -> list[str]:
     volumes = executor.get("container", {}).get("volumes", ())
     paths = {volume["container_path"] for volume in volumes} - {*mount_points(executor).values()}
     return sorted(path for path in paths if not path.startswith("/"))
+
+
+def external_volumes_of(container: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the paths of a ContainerInfo's volumes that a Docker or CSI driver mounts."""
+    replicated = replicated_mounts({"container": container})  # their storage fences old writers
+    return tuple(
+        volume["container_path"]
+        for volume in container.get("volumes", ())
+        if volume.get("source", {}).get("type") in ("DOCKER_VOLUME", "CSI_VOLUME")
+        and volume not in replicated
+    )

@@ -17,8 +17,8 @@ from holdfast_executor.contract.report import decode
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.volumes import fence_watch, last_sync
 from holdfast_executor.volumes.fence_watch import FenceWatch
+from holdfast_executor.volumes.folder_lock import FolderLock
 from holdfast_executor.volumes.last_sync import End, LastSync
-from holdfast_executor.volumes.locks import lock
 from holdfast_playground.disks import attached
 from tests.unit.executor.fake_agent import eventually
 
@@ -85,7 +85,7 @@ def test_it_is_a_volume_of_the_pod(agent, executor):
     executor.launch('echo "$HOLDFAST_VOLUMES" > data/seen; sleep 600')
     seen = eventually(lambda: executor.read("data/seen"), "the task writes")
     assert seen == "data\n"
-    assert not lock(str(executor.sandbox / "data"))
+    assert not FolderLock(str(executor.sandbox / "data")).take()
     eventually(lambda: agent.messages, "a report")
     report = decode(agent.messages[0])
     assert list(report.volumes) == ["v-1"]

@@ -153,6 +153,7 @@ class StartingTask:
     def __init__(self, sandbox: Path) -> None:
         self.plan = SimpleNamespace(sandbox=str(sandbox), persistent=[Volume("data", {})])
         self.plan.launch = TaskLaunch("", {})
+        self.plan.external = ()
         self.calls: list[str] = []
 
     def report(self, message: str) -> None:
