@@ -63,6 +63,7 @@ def test_a_volume_is_converted_there_and_back_with_all_acknowledged_writes(tmp_p
         file.write_text(SERVICE.replace("KIND", kind))
         scheduler.end()
         scheduler.start().wait_well()
+        wait_until("Ceph has answered", lambda: scheduler.get("status")["storages"][0]["as_of"])
         assert f"--storage {storage}" in holdfast(scheduler.url, "explain", "db-0")
         assert writers() == before
 
