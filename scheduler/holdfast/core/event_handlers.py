@@ -263,7 +263,7 @@ class EventHandlers:
         """Reconcile again. Restart the search for unrecorded tasks if it depends on the call."""
         reconciler = self._parts.reconciler
         unrecorded = self._ledger.observed.unrecorded
-        reconciler.on_call_failed()
+        reconciler.on_call_failed(now)
         is_implicit = not call.tasks
         if is_implicit and unrecorded.awaits_reconciliation:
             unrecorded.renew_sentinel()

@@ -180,16 +180,22 @@ class Reconciler:
         self._first_asked_at.pop(task_id, None)
         self._inherited_asked_at.pop(task_id, None)
 
-    def on_call_failed(self) -> None:
-        """Count no question of the last repetition, because its call may not have arrived.
+    def on_call_failed(self, now: float) -> None:
+        """Count the silence from the next question, because the last calls may not have arrived.
 
-        A task that an earlier repetition has asked for keeps the time of that question.
+        Tasks that were already silent before the last call stay silent. If others lose the time of
+        an earlier repetition, the next question is due within FIRST_DELAY, whatever the backoff.
         """
-        self._first_asked_at = {
-            task_id: asked_at
+        last_call_at = self._last_repetition_at + self._backlog_seconds  # in normal time
+        still_silent = self._silent_questions(last_call_at)
+        loses_earlier_question = any(
+            asked_at < self._last_repetition_at and task_id not in still_silent
             for task_id, asked_at in self._first_asked_at.items()
-            if asked_at < self._last_repetition_at
-        }
+        )
+        self._first_asked_at = still_silent
+        if loses_earlier_question:
+            soon = now - self._backlog_seconds + FIRST_DELAY
+            self._next_repetition_at = min(self._next_repetition_at, soon)
 
     def on_subscribed(self) -> None:
         """Forget the times of earlier questions, because this may be another master.

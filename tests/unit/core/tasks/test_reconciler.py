@@ -75,7 +75,7 @@ def test_a_silent_task_stays_silent_until_it_answers_or_another_master_is_asked(
     asked(reconciliation, 0, 14)
     reconciliation.ask("new", 14.0)
     assert reconciliation.take_due_tasks(15.0) == ("new", "silent")
-    reconciliation.on_call_failed()
+    reconciliation.on_call_failed(15.0)
     assert list(reconciliation.silent_tasks(60.0)) == ["silent"]
     reconciliation.start(["silent", "new"], PERIOD)
     assert list(reconciliation.silent_tasks(PERIOD)) == ["silent"]
@@ -87,18 +87,20 @@ def test_a_call_that_fails_slowly_makes_no_task_silent() -> None:
     reconciliation = Reconciler()
     reconciliation.start(["a"], 0.0)
     reconciliation.take_due_tasks(0.0)
-    reconciliation.on_call_failed()
+    reconciliation.on_call_failed(15.0)
     assert list(reconciliation.silent_tasks(60.0)) == []
 
 
-def test_a_failed_repetition_does_not_delay_the_silence_of_a_task() -> None:
+def test_a_failed_repetition_is_repeated_soon_but_only_once() -> None:
     reconciliation = Reconciler()
     reconciliation.start(["a"], 0.0)
     assert list(asked(reconciliation, 0, 8)) == [0, 1, 3, 7]
-    reconciliation.on_call_failed()
-    assert list(reconciliation.silent_tasks(9.0)) == []
-    assert list(reconciliation.silent_tasks(10.0)) == ["a"]
-    assert reconciliation.is_settled(10.0)
+    reconciliation.on_call_failed(8.0)
+    assert list(asked(reconciliation, 8, 10)) == [9]
+    assert list(reconciliation.silent_tasks(18.0)) == []
+    assert list(reconciliation.silent_tasks(19.0)) == ["a"]
+    reconciliation.on_call_failed(10.0)
+    assert list(asked(reconciliation, 10, 30)) == [25], "a master that fails gets the backoff"
 
 
 def questions(world: World, after: float) -> list[ef.Reconcile]:
