@@ -89,11 +89,12 @@ def mounts_of(executor: Mapping[str, Any]) -> list[str]:
 
 
 def external_volumes_of(container: Mapping[str, Any]) -> tuple[str, ...]:
-    """Return the paths of a ContainerInfo's volumes that a Docker or CSI driver mounts."""
+    """Return the paths of a ContainerInfo's writable volumes of a Docker or CSI driver."""
     replicated = replicated_mounts({"container": container})  # their storage fences old writers
     return tuple(
         volume["container_path"]
         for volume in container.get("volumes", ())
         if volume.get("source", {}).get("type") in ("DOCKER_VOLUME", "CSI_VOLUME")
+        and volume.get("mode") != "RO"
         and volume not in replicated
     )

@@ -90,8 +90,9 @@ def test_an_executor_that_waits_keeps_no_other_waiting(tmp_path):
     assert InstanceLock(str(sandbox_of(tmp_path, "pg__db-0__c"))).take()
 
 
-def test_only_the_volumes_of_other_drivers_count():
+def test_only_the_writable_volumes_of_other_drivers_count():
     host = mounted("logs", type="HOST_PATH", host_path={"path": "/var/log"})
     ceph = mounted("rbd", type="DOCKER_VOLUME", docker_volume={"driver": DRIVER, "name": "v.1"})
     assert external_volumes_of({"volumes": [host, DOCKER, ceph, CSI]}) == ("data", "/db")
+    assert external_volumes_of({"volumes": [DOCKER | {"mode": "RO"}]}) == ()
     assert external_volumes_of({}) == ()
