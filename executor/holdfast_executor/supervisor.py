@@ -22,6 +22,7 @@ from holdfast_executor.contract import (
     ENV_SECRET_VARIABLES,
     ENV_VOLUMES,
     SANDBOX_IN_CONTAINER,
+    kill_message,
     masking,
 )
 from holdfast_executor.contract.causes import NO_CAUSES, Causes
@@ -217,6 +218,10 @@ class Supervisor:
             self._log(f"ignored an event of type {kind}")
 
     def _on_message(self, data: str) -> None:
+        task_id = kill_message.decode(data)
+        if task_id is not None:
+            self._kill({"task_id": {"value": task_id}})
+            return
         try:
             order = decode_order(data)
         except ValueError as error:

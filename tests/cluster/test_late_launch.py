@@ -78,7 +78,8 @@ def deliver_a_launch_late(service):
         assert status(service, "node-0") == "STAGING"
         launch_after(service, {first, late})
 
-    wait_until("it is shut down", lambda: f"shutting down the executor of {late}" in service.log)
+    wait_until("the late task is killed", lambda: f"killing {late}" in service.log)
+    wait_until("one executor is left", lambda: len(faults.containers(service.cluster, 1)) == 1)
     service.wait_well()
 
 

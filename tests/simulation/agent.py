@@ -433,12 +433,12 @@ class Agent:
         alive = task
         self._clock.after(self._clock.between(0.1, 5.0), lambda: self._killed(alive))
 
-    def shut_down_executor(self, executor_id: str) -> None:
-        """slave.cpp, shutdownExecutor: one that is unknown is ignored."""
-        executor = self.executors.get(executor_id)
-        for task_id in list(executor.tasks) if executor else ():
-            if task_id in self.tasks:
-                self.kill(task_id)
+    def kill_by_message(self, task_id: str) -> None:
+        """slave.cpp, schedulerMessage: only an executor that runs gets the message."""
+        task = self.tasks.get(task_id)
+        executor = self.executors.get(task.executor_id) if task else None
+        if executor is not None and executor.registered:
+            self.kill(task_id)
 
     def _killed(self, task: Task) -> None:
         executor = self.executors.get(task.executor_id)

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any, Protocol
 
 from holdfast.mesos.messages import AgentFeatures
+from holdfast_executor.contract import kill_message
 from holdfast_executor.contract.progress import Progress
 from holdfast_executor.contract.report import Report
 from tests.simulation import resources
@@ -404,8 +405,8 @@ class Master:
                 self.allocator.update(body["framework_info"]["roles"], body["suppressed_roles"])
             case "KILL":
                 self._kill(body["task_id"]["value"], body.get("agent_id", {}).get("value"))
-            case "SHUTDOWN":
-                self._shut_down(body["agent_id"]["value"], body["executor_id"]["value"])
+            case "MESSAGE" if task_id := kill_message.decode(body["data"]):
+                self._kill_by_message(body["agent_id"]["value"], task_id)
             case "RECONCILE":
                 self._reconcile(body["tasks"])
             case "ACKNOWLEDGE":
@@ -594,16 +595,13 @@ class Master:
     def _forward_kill(self, known: Known, task_id: str) -> None:
         known.send(partial(known.agent.kill, task_id))
 
-    def _shut_down(self, agent_id: str, executor_id: str) -> None:
-        """master.cpp, shutdown: it looks for the agent, and not for the executor."""
+    def _kill_by_message(self, agent_id: str, task_id: str) -> None:
+        """master.cpp, message: it looks for the agent, and not for the executor."""
         known = self.agents.get(agent_id)
-        if known is None:
-            return
-        self._log(f"SHUTDOWN {executor_id} on {known.agent.hostname}")
-        for task in self.tasks.values():
-            if task.executor_id == executor_id and task.state not in TERMINAL:
-                self._watch.killing(task.id)
-        known.send(partial(known.agent.shut_down_executor, executor_id))
+        if known is not None:
+            self._log(f"MESSAGE to kill {task_id} on {known.agent.hostname}")
+            self._watch.killing(task_id)
+            known.send(partial(known.agent.kill_by_message, task_id))
 
     def _acknowledge(self, body: Json) -> None:
         known = self.agents.get(body["agent_id"]["value"])

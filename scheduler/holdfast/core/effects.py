@@ -113,11 +113,12 @@ class Kill:
 
 
 @dataclass(frozen=True, slots=True)
-class ShutDownExecutor:
-    """The call SHUTDOWN, which ends an executor with all its tasks."""
+class KillInExecutor:
+    """The call MESSAGE, which kills a task even if the master does not know the task."""
 
     agent_id: str
     executor_id: str
+    task_id: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -442,7 +443,7 @@ SelfContainedCall = (
     | Suppress
     | Revive
     | Kill
-    | ShutDownExecutor
+    | KillInExecutor
     | TellExecutor
     | Reconcile
     | Teardown
@@ -460,7 +461,7 @@ CALL_TYPES = (
     Suppress,
     Revive,
     Kill,
-    ShutDownExecutor,
+    KillInExecutor,
     TellExecutor,
     Reconcile,
     Teardown,

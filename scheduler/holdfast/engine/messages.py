@@ -8,6 +8,7 @@ from typing import Any
 
 from holdfast.core import effects as ef
 from holdfast.mesos import calls
+from holdfast_executor.contract import kill_message
 from holdfast_executor.contract.drill import encode_order
 
 
@@ -28,8 +29,8 @@ def message_of(effect: ef.SelfContainedCall | ef.Ack) -> dict[str, Any]:
             return calls.revive(roles)
         case ef.Kill(task_id, agent_id):
             return calls.kill(task_id, agent_id)
-        case ef.ShutDownExecutor(agent_id, executor_id):
-            return calls.shutdown(agent_id, executor_id)
+        case ef.KillInExecutor(agent_id, executor_id, task_id):
+            return calls.message(agent_id, executor_id, kill_message.encode(task_id))
         case ef.TellExecutor(agent_id, executor_id, drill_instruction):
             return calls.message(agent_id, executor_id, encode_order(drill_instruction))
         case ef.Teardown():

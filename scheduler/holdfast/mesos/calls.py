@@ -159,14 +159,6 @@ def kill(task_id: str, agent_id: str | None) -> Json:
     return {"type": "KILL", "kill": body}
 
 
-def shutdown(agent_id: str, executor_id: str) -> Json:
-    """SHUTDOWN an executor. The master forwards the call even if it does not know the executor."""
-    return {
-        "type": "SHUTDOWN",
-        "shutdown": {"agent_id": {"value": agent_id}, "executor_id": {"value": executor_id}},
-    }
-
-
 def reconcile(tasks: Sequence[tuple[str, str | None]]) -> Json:
     """RECONCILE pairs of task id and agent id; without any, ask for the status of all tasks."""
     return {

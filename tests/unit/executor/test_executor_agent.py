@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from holdfast_executor.contract import kill_message
 from holdfast_executor.contract.launch import TaskLaunch
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventually
 
@@ -271,3 +272,14 @@ def test_certificates_that_cannot_be_read_are_named(
     executor = start_executor(LIBPROCESS_SSL_ENABLED="1", LIBPROCESS_SSL_CA_FILE="/missing")
     assert executor.wait() == 2
     assert "LIBPROCESS_SSL_CERT_FILE, KEY_FILE, CA_FILE" in executor.read("stderr")
+
+
+def test_a_message_kills_one_task_and_leaves_the_others(agent, executor):
+    executor.launch("exec sleep 100", "server")
+    executor.launch("exec sleep 100", "late")
+    agent.status("TASK_RUNNING", "late")
+    for task_id in ("unknown", "late", "late"):
+        agent.send({"type": "MESSAGE", "message": {"data": kill_message.encode(task_id)}})
+    agent.status("TASK_KILLED", "late")
+    eventually(lambda: len(executor.members()) == 1, "only the server is left")
+    assert executor.process.poll() is None

@@ -99,7 +99,6 @@ def scheduler_calls(launched: list[Json]) -> dict[str, Json]:
         "revive": calls.revive(["r"]),
         "suppress": calls.suppress(["r"]),
         "kill": calls.kill("t", "a"),
-        "shutdown": calls.shutdown("a", "e"),
         "reconcile": calls.reconcile([("t", "a")]),
         "acknowledge": calls.acknowledge("t", "a", "u"),
         "acknowledge_operation": calls.acknowledge_operation("o", "u", "a", "p"),

@@ -30,7 +30,6 @@ from holdfast.core.core import Core
 from holdfast.core.drills.runner import DrillRunner
 from holdfast.core.framework.config import Framework, framework_of
 from holdfast.core.framework.cores import CoreRunner
-from holdfast.core.framework.disowned_tasks import DisownedTasks
 from holdfast.core.framework.hosting import ServiceHosting
 from holdfast.core.framework.implicit_reconciliation import (
     IMPLICIT_RECONCILE,
@@ -137,8 +136,6 @@ class FrameworkScheduler:
         """Declines the offers of failed calls that no service is responsible for."""
         self._strays = StrayTasks(stored)
         """Handles the tasks that belong to no service."""
-        self._disowned = DisownedTasks()
-        """Ends the tasks that run although the master does not know them."""
         self._registration = FrameworkRegistration()
         """Decides when UPDATE_FRAMEWORK is sent."""
         self._echo = Echo()
@@ -392,7 +389,6 @@ class FrameworkScheduler:
             case ev.EchoWanted():
                 self._echo.request_echo(now)
             case ev.StatusReceived(status):
-                self._outbox.effects.extend(self._disowned.on_status_update(status))
                 owner = self._services.owner_of(status.task_id)
                 if owner is None:
                     self._on_stray_status(status, now)
@@ -489,7 +485,7 @@ class FrameworkScheduler:
     def _on_stray_status(self, status: TaskStatus, now: float) -> None:
         """Handle the status update of a task that belongs to no service."""
         effects = list(self._strays.on_status_update(status, self._is_subscribed, now))
-        if any(isinstance(effect, ef.Kill) for effect in effects):
+        if any(isinstance(effect, ef.Kill | ef.KillInExecutor) for effect in effects):
             # Force a write. It fails if another scheduler leads by now, and that stops the KILL.
             self._outbox.writes.setdefault(FRAMEWORK_PATH, FRAMEWORK_IDS_CODEC.to_json(self._ids))
         self._outbox.effects += effects
@@ -504,6 +500,10 @@ class FrameworkScheduler:
         call = event.call
         if isinstance(call, ef.TellExecutor):
             return  # the message is repeated anyway, until the executor's report confirms it
+        if isinstance(call, ef.KillInExecutor):
+            if self._is_subscribed:  # otherwise the acknowledgement has failed, too
+                self._outbox.effects.append(call)
+            return
         if asks_for_echo(call):
             self._echo.on_call_failed(now)
             return

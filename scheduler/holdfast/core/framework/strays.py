@@ -17,6 +17,7 @@ from holdfast.core.records.ledger import GIVEN_UP_PATH, Ledger
 from holdfast.core.records.load import Record, Stored
 from holdfast.core.records.unrecorded import UnrecordedSearch, is_live_status, latest_ids
 from holdfast.core.tasks.kills import TaskKiller
+from holdfast.core.tasks.late_launches import kills_after_update
 from holdfast.mesos.messages import TaskStatus
 
 
@@ -42,6 +43,7 @@ class StrayTasks:
             yield ef.Acknowledge(task_id, status.agent_id, status.uuid)
         is_live = is_live_status(status)
         if task_id in self._given_up_ids and is_live:
+            yield from kills_after_update(status)
             if subscribed and self._killer.try_register_kill(task_id, now):
                 yield ef.Kill(task_id, status.agent_id)
                 yield ef.Log(f"killing {task_id}: its service was removed")

@@ -45,6 +45,7 @@ from holdfast.core.tasks.cause import ended_unnoticed
 from holdfast.core.tasks.consequences import store_changed_instance
 from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.kills import PendingKills, TaskKiller
+from holdfast.core.tasks.late_launches import kills_after_loss, kills_after_update, lost_launches
 from holdfast.core.tasks.launch_errors import record_launch_error
 from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.tasks.reconciler import FIRST_DELAY, Reconciler
@@ -168,7 +169,7 @@ class TaskTracker:
             pod = after_live_status(ledger, pod, status.task_id)
         task = next(task for task in pod.tasks if task.id == status.task_id)
         # The record says that the task is dead, so a successor may be launched. Both must not run.
-        if task.dead and is_running and self.kill(task.id, status.agent_id, now):
+        if task.dead and is_running and self._kill_reported_task(status, now):
             self._outbox.log(f"killing {task.id}: it runs, but was considered dead")
         pod = without_resolved_mismatches(pod, task, status)
         pod = self._with_newest_stamps(old_pod, pod, status)
@@ -198,36 +199,40 @@ class TaskTracker:
             self._give_up_lost_launches(old_pod, pod)
             ledger.put_retired(replace(retired, former_record=pod))
         if is_live_status(status):
-            self.kill(status.task_id, status.agent_id, now)
+            self._kill_reported_task(status, now)
 
     def _give_up_lost_launches(self, old_pod: Pod, pod: Pod) -> None:
-        """Store the ids of the tasks that Mesos has just reported as unknown before they got ready.
+        """Store the ids of the tasks that Mesos has just reported as unknown, but that may run.
 
-        A partition may have held such a launch up, and it can still reach its agent after the next
-        launch has replaced its record. The task must then be killed. Without its id, the scheduler
-        would take the task for a sign of outdated records, and let it run beside its successor.
+        Such a task can appear after the next launch has replaced its record. Without its id, the
+        scheduler would take it for a sign of outdated records, and let it run.
         """
-        starting_ids = {task.id for task in old_pod.tasks if not (task.dead or task.ready)}
-        lost_ids = [
-            task.id
-            for task in pod.tasks
-            if task.state is TaskState.GONE and task.id in starting_ids
-        ]
-        if lost_ids:
-            self._ledger.give_up(lost_ids)
+        if lost_tasks := lost_launches(old_pod, pod):
+            self._ledger.give_up(task.id for task in lost_tasks)
+            self._outbox.send(*kills_after_loss(pod, lost_tasks))
+
+    def _kill_reported_task(self, status: TaskStatus, now: float) -> bool:
+        """Kill the live task of the update, whether the master knows it or not.
+
+        Return whether a call is sent.
+        """
+        is_kill_sent = self.kill(status.task_id, status.agent_id, now)
+        messages = kills_after_update(status)
+        self._outbox.send(*messages)
+        return is_kill_sent or bool(messages)
 
     def _on_transfer_status(self, status: TaskStatus, now: float) -> None:
         """Update the record of a move. Kill the task if it runs, but is not live in the record."""
         self._outbox.send(*apply_transfer_status(self._ledger, status, now))
         if is_live_status(status) and status.task_id not in live_transfer_ids(self._ledger):
-            self.kill(status.task_id, status.agent_id, now)
+            self._kill_reported_task(status, now)
 
     def _on_unrecorded_status(self, status: TaskStatus, now: float) -> None:
         """Handle a task without a record. If it was given up, kill it: it may have a successor."""
         ledger = self._ledger
         is_given_up = status.task_id in ledger.given_up or ledger.uninstalling is not None
         if is_given_up and is_live_status(status):
-            if self.kill(status.task_id, status.agent_id, now):
+            if self._kill_reported_task(status, now):
                 # Force a write before the KILL. If a newer scheduler has taken over unnoticed, its
                 # records may have this task. The write then fails, and the KILL is never sent.
                 ledger.force_write()

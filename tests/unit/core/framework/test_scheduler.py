@@ -315,9 +315,10 @@ def test_a_task_given_up_with_its_service_is_killed_should_it_show_up(two: Multi
         two.step(od.ForceCompletePlan("deploy", phase, id="f", service="one"))
     two.until(lambda: "one" not in two.multi.view(two.now).services)
     two.start()
-    status = TaskStatus(task_id, TaskState.RUNNING, agent_id="agent-1", uuid="uuid")
+    status = TaskStatus(task_id, TaskState.RUNNING, "agent-1", executor_id="e", uuid="uuid")
     effects = two.step(ev.StatusReceived(status), after=10.0)
     assert [e.task_id for e in effects if isinstance(e, ef.Kill)] == [task_id]
+    assert ef.KillInExecutor("agent-1", "e", task_id) in effects, "the master may not know it"
     assert [e for e in effects if isinstance(e, ef.Write)], "a fenced scheduler finds out"
 
 
