@@ -44,7 +44,7 @@ class TriggerJudge(Judge):
         self._repairs_for = []
         """The instances when the latest repair began."""
         self._grown_from = None
-        """The count before a growth that was deployed."""
+        """The count before the growths that were deployed since the last complete cleanup."""
         self._backdated = set()
         """The runs whose start a scheduler found in its future. Nobody knows how old they are."""
         self._skipped = {}
@@ -121,6 +121,8 @@ class TriggerJudge(Judge):
             return
         count = min(self._editions(e)["count"] for e in (self._deployed, self._target_id))
         if self._count is not None and count > self._count:
+            if self._grown_from is not None and self._settled_last_growth():
+                self._grown_from = None
             self.reasons["cleanup"] = self._clock.now
             self._grown_from = min(self._count, self._grown_from or self._count)
         if self._grown_from is not None and count <= self._grown_from:
@@ -135,6 +137,11 @@ class TriggerJudge(Judge):
             if not same or self._settled.get("users", 0.0) < self.reasons["users"]:
                 self.reasons["users"] = self._clock.now
             self._instances = instances, self._deployed
+
+    def _settled_last_growth(self):
+        """Return whether each instance has finished a cleanup that began after the last growth."""
+        works = (self.done.get(("cleanup", f"db-{n}")) for n in range(self._count))
+        return all(work and work.at >= self.reasons["cleanup"] for work in works)
 
     def _has_former_server(self, pod):
         if not pod.has_live_tasks:

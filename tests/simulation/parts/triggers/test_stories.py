@@ -98,3 +98,12 @@ def test_users_that_change_and_change_back_in_one_commit_may_be_applied_again():
     world = briefly(500362, faults, 30.0, "triggers")
     assert not world.judge.violations
     assert "plan users starts as run 3" in "\n".join(world.trace)
+
+
+def test_a_growth_that_is_undone_owes_no_cleanup_for_an_earlier_one_that_has_had_its_own():
+    faults = "81.21:update:4920,309.05:update:4140,332.38:plan_stop:8499,369.96:update:6116"
+    outcome = run(801603, parsed(faults), service="triggers")
+    assert not outcome.violations, report(outcome)
+    trace = "\n".join(outcome.trace)
+    assert "run 1 of plan cleanup is complete" in trace
+    assert "is lowered before plan cleanup has finished its run" in trace
