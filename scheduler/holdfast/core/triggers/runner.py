@@ -285,9 +285,10 @@ class _TriggeredPlan:
         if knows_all_tasks:
             if self._has_steps and self._record.suspended is None:
                 self._begin_if_due(now)
-            open_run = self._record.open_run
-            if open_run is not None:
-                self._stop_overdue_tasks(open_run, now)
+            # A task can outlive a run that an operator has stopped, or has marked as complete.
+            last_run = self._record.run
+            if last_run is not None and last_run.state is not RunState.COMPLETE:
+                self._stop_overdue_tasks(last_run, now)
         self._update_hold(now)
 
     def _begin_if_due(self, now: float) -> None:
@@ -384,7 +385,7 @@ class _TriggeredPlan:
         self._ledger.set_plan_hold(self.name, hold, may_ignore_hold)
 
     def _stop_overdue_tasks(self, run: PlanRun, now: float) -> None:
-        """Stop the one-off tasks that exceed the plan's `timeout`. Their steps then try again."""
+        """Stop the one-off tasks that exceed the plan's `timeout`. An open run tries again."""
         ledger = self._ledger
         timeout = self.triggers.timeout
         if not timeout or now < self._next_timeout_check:

@@ -107,3 +107,10 @@ def test_a_growth_that_is_undone_owes_no_cleanup_for_an_earlier_one_that_has_had
     trace = "\n".join(outcome.trace)
     assert "run 1 of plan cleanup is complete" in trace
     assert "is lowered before plan cleanup has finished its run" in trace
+
+
+def test_a_cleanup_that_hangs_is_stopped_although_its_run_was_marked_as_complete():
+    trace = told(f"150:hangs:0,151:start_by_hand:1,170:skip_steps:1,175:{SHRINK}", 120.0)
+    _, after = trace.split("run 1 of plan cleanup is complete, but steps were only marked so")
+    stopped = after.index("stopping cleanup of db-0: it has not ended within the `timeout`")
+    assert stopped < after.index("starting leave of db-2")
