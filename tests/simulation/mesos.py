@@ -596,11 +596,17 @@ class Master:
         known.send(partial(known.agent.kill, task_id))
 
     def _kill_by_message(self, agent_id: str, task_id: str) -> None:
-        """master.cpp, message: it looks for the agent, and not for the executor."""
+        """master.cpp, message: it looks for the agent, and not for the executor.
+
+        A message that can change nothing does not travel, and so takes no random number.
+        """
         known = self.agents.get(agent_id)
-        if known is not None:
-            self._log(f"MESSAGE to kill {task_id} on {known.agent.hostname}")
-            self._watch.killing(task_id)
+        if known is None:
+            return
+        self._log(f"MESSAGE to kill {task_id} on {known.agent.hostname}")
+        self._watch.killing(task_id)
+        task = known.agent.tasks.get(task_id)
+        if task is not None and not task.terminal and task_id not in known.kills:
             known.send(partial(known.agent.kill_by_message, task_id))
 
     def _acknowledge(self, body: Json) -> None:
