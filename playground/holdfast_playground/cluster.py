@@ -450,6 +450,8 @@ class Cluster:
             root.prepare(
                 self.layout, number, state.block.zookeeper, mesos_command.agent_hosts(state)
             )
+        if _state_of(state, name)[1] == "dead":
+            leftovers.remove_half_removed_containers(self.layout.agent_runtime(number))
         command = mesos_command.mesos_command("agent", state)
         if state.spec.network_namespaces:
             command = self.network.within(name, command)

@@ -146,6 +146,19 @@ def mounts_under(directory: Path) -> Iterator[Path]:
             yield mount.point
 
 
+def remove_half_removed_containers(runtime: Path) -> None:
+    """Delete from an agent's runtime_dir the containers that it was removing when it was killed.
+
+    Mesos deletes their files one by one (`MesosContainerizerProcess::remove`), and does not start
+    if a container has a pid while its I/O switchboard has none (`IOSwitchboard::recover`). A launch
+    never leaves that state, because it writes the switchboard's pid first.
+    """
+    for switchboard in list(runtime.glob("containers/**/io_switchboard")):
+        container = switchboard.parent
+        if (container / "pid").exists() and not (switchboard / "pid").exists():
+            remove_directory(container)
+
+
 def remove_directory(directory: Path) -> None:
     """Delete a directory with everything in it, after unmounting what is mounted there."""
     remove_mounts(directory)

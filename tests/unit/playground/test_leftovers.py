@@ -122,3 +122,26 @@ def test_what_is_frozen_while_all_is_being_ended_ends_too(
     leftovers.end_processes([root], tmp_path / "cluster", cgroup)
 
     assert not processes.is_alive(root)
+
+
+@pytest.mark.parametrize(
+    ("files", "remains"),
+    [
+        (["pid", "io_switchboard/socket"], False),
+        (["pid", "io_switchboard/socket", "io_switchboard/pid"], True),
+        (["io_switchboard/socket"], True),
+        (["pid"], True),
+    ],
+    ids=["half removed", "running", "being launched", "without a switchboard"],
+)
+def test_only_a_half_removed_container_leaves_the_runtime_dir(tmp_path, files, remains):
+    executor = tmp_path / "containers" / "executor"
+    container = executor / "containers" / "task" / "containers" / "operator-1"
+    for path in [executor / "pid", *(container / name for name in files)]:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text("17")
+
+    leftovers.remove_half_removed_containers(tmp_path)
+
+    assert container.exists() == remains
+    assert (executor / "pid").exists()
