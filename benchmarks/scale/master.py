@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
 from benchmarks.scale.agents import Agent, Executor, Invalid, Json, Task
-from holdfast_executor.contract import report
+from holdfast_executor.contract import kill_message, report
 from holdfast_executor.contract.volume_use import VolumeState, VolumeUse
 
 ALLOCATION_SECONDS = 1.0
@@ -104,6 +104,8 @@ class Master:
                     self._answered(body)
                 case "KILL":
                     self._kill(body["task_id"]["value"])
+                case "MESSAGE":
+                    self._forward(body)
                 case "RECONCILE":
                     self._reconcile(body.get("tasks", ()))
                 case "REVIVE":
@@ -205,6 +207,16 @@ class Master:
             self._reconcile([{"task_id": {"value": task_id}}])
         else:
             self._loop.call_later(STOP_SECONDS, self._update, task, "TASK_KILLED")
+
+    def _forward(self, body: Json) -> None:
+        """Give a message to its executor. It is lost if that has ended, or cannot be reached."""
+        task_id = kill_message.decode(body["data"])
+        if task_id is None:
+            raise Invalid("only a MESSAGE that kills a task is played")
+        agent = self.agents[body["agent_id"]["value"]]
+        executor = agent.executors.get(body["executor_id"]["value"])
+        if agent.reachable and executor is not None and task_id in executor.tasks:
+            self._kill(task_id)
 
     def _update(self, task: Task, state: str) -> None:
         """Queue an update of the task's executor or agent."""
