@@ -10,14 +10,9 @@ import tempfile
 import threading
 from pathlib import Path
 
-import _argon2_cffi_bindings
-import _cffi_backend
-import argon2
-import click
 import pytest
 
-from holdfast import inputs
-from holdfast_playground import mesos_command, processes
+from holdfast_playground import processes
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.errors import PlaygroundError
 from holdfast_playground.fixtures import ClusterFactory
@@ -29,8 +24,12 @@ from tests.cluster.playground.minimal_framework import EXECUTOR, Framework
 pytestmark = pytest.mark.slow
 
 NOBODY = 65534
-LIBRARIES = [Path(each.__file__).parent for each in (click, argon2, _argon2_cffi_bindings)]
-"""The packages that the playground's commands need beside the standard library."""
+PRINT_PACKAGES = """
+import sys, holdfast_playground.commands
+for name, module in sys.modules.items():
+    if "." not in name and name not in sys.stdlib_module_names and module.__spec__:
+        print(*(module.__spec__.submodule_search_locations or [module.__spec__.origin]))
+"""
 CLI = "from holdfast_playground.commands import playground; playground()"
 
 
@@ -216,6 +215,12 @@ def python_for(user: int | None, home: Path) -> Path:
     return home / "interpreter" / python.relative_to(installed)
 
 
+def imported_by_the_commands() -> list[Path]:
+    """Return the packages that the playground's commands need beside the standard library."""
+    printed = subprocess.check_output([sys.executable, "-c", PRINT_PACKAGES], text=True)
+    return [Path(line) for line in printed.splitlines()]
+
+
 def test_an_ordinary_user_can_do_all_this() -> None:
     """Root becomes nobody for it; anyone else stays who they are."""
     user = NOBODY if os.geteuid() == 0 else None
@@ -223,10 +228,9 @@ def test_an_ordinary_user_can_do_all_this() -> None:
         home = Path(name)
         shutil.copytree(library().parent, home / "cache" / "holdfast" / "playground")
         # The checkout may be where nobody else may look, as in root's home.
-        for package in (mesos_command.PACKAGE_PARENT / "holdfast_playground", *LIBRARIES):
-            shutil.copytree(package, home / "python" / package.name)
-        shutil.copytree(Path(inputs.__file__).parent, home / "python" / "holdfast" / "inputs")
-        shutil.copy(_cffi_backend.__file__, home / "python")
+        (home / "python").mkdir()
+        for package in imported_by_the_commands():
+            package.copy_into(home / "python")
         executor = shutil.copy(EXECUTOR, home)
         if user is not None:
             for path in (home, *home.rglob("*")):
