@@ -1,5 +1,8 @@
 """Fixed seeds of each set; `python -m tests.simulation.run` runs any number of others."""
 
+import gc
+import weakref
+
 import pytest
 
 from tests.simulation import pairs
@@ -15,7 +18,7 @@ from tests.simulation.parts.moves.faults import OF_MOVES
 from tests.simulation.parts.replicated import faults as storage_faults
 from tests.simulation.parts.replicated import mended as of_storage
 from tests.simulation.parts.replicated.driver import Moment
-from tests.simulation.run import SETS, report, run, scenario_of, shrink
+from tests.simulation.run import SETS, played, report, run, scenario_of, shrink
 from tests.simulation.services import DATABASES, SERVICES
 
 pytestmark = pytest.mark.timeout(900)
@@ -177,3 +180,15 @@ def test_seeds_draw_every_service():
     assert {name_of(service_of(seed)) for seed in SEEDS["basic"]} == {*SERVICES, *DATABASES, MANY}
     drawn = {(each.kind, each.snapshot) for each in map(settings_of, SEEDS["backups"])}
     assert drawn == {(kind, method) for kind in Kind for method in ("", "stop", "clone")}
+
+
+def test_a_world_in_which_the_operator_has_typed_commands_is_freed():
+    """Or ten thousand seeds would not fit into the memory."""
+    world = played(800_000, scenario_of(800_000, "triggers"))
+    assert any("on call: $" in line for line in world.trace)
+    remaining = weakref.ref(world)
+
+    del world
+    gc.collect()
+
+    assert remaining() is None

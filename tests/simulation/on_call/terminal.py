@@ -94,6 +94,7 @@ class Terminal:
             redirect_stderr(screen),
         ]
         with ExitStack() as stack:
+            stack.callback(screen.forget_the_operator)
             for each in patches:
                 stack.enter_context(each)
             yield
@@ -134,6 +135,10 @@ class _Screen(io.StringIO):
     def __init__(self, answer: Callable[[str, str], str]) -> None:
         super().__init__()
         self._answer, self._answered_until = answer, 0
+
+    def forget_the_operator(self) -> None:
+        """click's cache keeps each stream for ever, and would keep the operator's world with it."""
+        del self._answer
 
     def isatty(self) -> bool:
         return True
