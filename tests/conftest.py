@@ -11,6 +11,8 @@ import structlog
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
+from holdfast import private_authorities
+
 # How long an example takes says more about what else the machine does; pytest ends what hangs.
 _patient = settings(
     settings.get_profile("default"), deadline=None, suppress_health_check=[HealthCheck.too_slow]
@@ -33,6 +35,10 @@ os.environ["HOLDFAST_PLAYGROUND_REGISTRY"] = ""
 os.environ["XDG_STATE_HOME"] = tempfile.mkdtemp(prefix="holdfast-state-")
 atexit.register(shutil.rmtree, os.environ["XDG_STATE_HOME"], ignore_errors=True)
 os.environ.pop("HOLDFAST_CONTEXT", None)
+
+# The tests' own clients trust the authorities that Holdfast trusts. Without this line, that would
+# depend on whether an earlier test has opened one of Holdfast's sessions.
+private_authorities.accept()
 
 # A shell that starts pytest in the background has it, and all that it starts, ignore this one.
 signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -175,7 +175,6 @@ class Members:
         self.variables = {"PATH": "/usr/bin:/bin", "SUPERUSER_PASSWORD": PASSWORD}
         self.variables["PATRONI_RESTAPI_PASSWORD"] = "another"
         command = f"openssl req -x509 {KEY} -keyout ca.key -out ca.crt -subj /CN=authority"
-        command += " -addext keyUsage=keyCertSign"  # the tests' own client demands it
         subprocess.run(command.split(), cwd=folder, check=True, capture_output=True)
         self.all = [Member(self, index, zone) for index, zone in enumerate(zones)]
         self.define()
