@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from kafka import KafkaProducer, TopicPartition
+from kafka import KafkaAdminClient, KafkaProducer, TopicPartition
 from kafka.errors import KafkaError
 from kafka.structs import OffsetAndMetadata
 
@@ -338,8 +338,11 @@ def test_a_broker_with_a_new_password_stays_in_the_cluster(service: Service) -> 
         wait_until_replicated(service)
         options = access(service, password=password)
         options["bootstrap_servers"] = options["bootstrap_servers"][1:2]
-        with reader(options) as consumer:
-            assert "kept" in consumer.topics()
+        # A request for any broker could go to one that still has the former password.
+        with closing(KafkaAdminClient(**options)) as admin:
+            (answer,) = admin.describe_log_dirs({"kept": [0]}, brokers=[1])
+        (folder,) = answer["log_dirs"]
+        assert [topic["name"] for topic in folder["topics"] if topic["partitions"]] == ["kept"]
 
 
 @pytest.mark.slow
