@@ -293,6 +293,13 @@ def test_deleted_topics_come_back_from_a_backup(service: Service) -> None:
             service.wait_for("it is copied", lambda: messages(service, "paid") == saved["paid"])
     wait_complete(service, "verify-nightly")
 
+    def warns_of_what_was_left_out() -> bool:
+        return "restored-partly" in str(service.get("conditions"))
+
+    assert warns_of_what_was_left_out()
+    back_up(service, "client-0")
+    service.wait_for("the next backup ends the warning", lambda: not warns_of_what_was_left_out())
+
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)
