@@ -4,6 +4,7 @@ import re
 
 import pytest
 
+from holdfast.core.offers import start_checks
 from holdfast.core.tasks.echo import Echo
 from tests.simulation.disruption_judge import Coordinator
 from tests.simulation.faults import Fault, parsed, plan
@@ -110,3 +111,22 @@ def test_maintenance_of_an_instance_that_is_down_is_accepted_in_the_step_that_la
 
 def test_the_judge_waits_for_the_master_if_an_agent_that_is_cut_off_stops():
     assert not run(700152).violations
+
+
+def source_returns_with_a_new_id_while_its_move_is_in_doubt():
+    faults = "25:pod_move_limited:9602,28.64:update:6,36.92:proven/forget_tasks:7608"
+    return run(800811, parsed(f"{faults},43.47:update:3165"), service="encryption")
+
+
+def test_the_source_of_a_doubted_move_keeps_its_instance_if_it_returns_with_a_new_id():
+    outcome = source_returns_with_a_new_id_while_its_move_is_in_doubt()
+    assert not outcome.violations
+    trace = "\n".join(outcome.trace)
+    assert "starting db-0 on host-1 again" in trace.partition("registered as agent-1.1")[2]
+    assert "EMPTY" not in trace
+
+
+def test_a_source_that_stays_lost_after_its_return_is_found(monkeypatch):
+    monkeypatch.setattr(start_checks, "_record_new_agent_id", lambda matching, name: None)
+    (found, *_) = source_returns_with_a_new_id_while_its_move_is_in_doubt().violations
+    assert found.startswith("BEST: db-0: the way `empty` is advised")

@@ -180,7 +180,7 @@ class UnreachableAgents:
                 pod = self._ledger.pods[name]
                 if pod.reservation is None or not self._are_live_tasks_silent(pod, now):
                     continue
-                if _offers_volumes_under_new_id(pod.reservation, pool):
+                if offers_volumes_under_new_id(pod.reservation, pool):
                     agent_ids_by_name.setdefault(name, []).append(pool.agent_id)
         return agent_ids_by_name
 
@@ -253,7 +253,7 @@ def _new_id_without(reservation: Reservation, host_offers: Sequence[Offer]) -> s
     return min(agent_ids, default=None)
 
 
-def _offers_volumes_under_new_id(reservation: Reservation, pool: AgentPool) -> bool:
+def offers_volumes_under_new_id(reservation: Reservation, pool: AgentPool) -> bool:
     """Return whether an agent with another id offers all volumes, which proves them to be unused.
 
     An executor uses all volumes of its instance, and locks each of them while it lives. The locks
