@@ -9,7 +9,8 @@ import sys
 import warnings
 
 PACKAGES = ["dcoscli==0.6.1", "dcos==0.6.1", "docopt==0.6.2", "pager==3.3", "prettytable==0.7.2"]
-PACKAGES += ["toml==0.10.2", "retrying==1.4.2", "six==1.17.0", "pkginfo==2.0", "setuptools==65.5.0"]
+PACKAGES += ["toml==0.10.2", "retrying==1.4.2", "six==1.17.0", "pkginfo==2.0"]
+PACKAGES += ["setuptools==81.0.0"]  # the last release with pkg_resources
 
 
 def attach(shell, dcos):
