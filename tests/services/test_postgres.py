@@ -305,9 +305,9 @@ def test_standbys_that_lag_too_much_to_take_over_are_named(service: Scheduler) -
             words, lambda: next((w for w in warnings(service) if words in w), ""), 200, 1
         )
 
-    def signal_receivers(name: str) -> None:
-        for standby, process in receivers.items():
-            holdfast(service.url, "exec", standby, "--", "sh", "-c", f"kill -{name} {process}")
+    def send_signal(name: str, by_member: dict[str, str]) -> None:
+        for member, process in by_member.items():
+            holdfast(service.url, "exec", member, "--", "sh", "-c", f"kill -{name} {process}")
 
     former = leader(service)
     standbys = set(service.instances()) - {former}
@@ -316,14 +316,16 @@ def test_standbys_that_lag_too_much_to_take_over_are_named(service: Scheduler) -
     sql(former, "CREATE TABLE acknowledged AS SELECT 4711 AS number")
     wait_until("one is synchronous", lambda: "sync_standby" in str(cluster(service)))
     receivers = {n: sql(n, "SELECT pid FROM pg_stat_wal_receiver").strip() for n in standbys}
-    signal_receivers("STOP")
+    # Otherwise the standbys catch up from the archive, and one takes over by itself.
+    archiver = sql(former, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'archiver'")
+    send_signal("STOP", {**receivers, former: archiver.strip()})
     load = "CREATE TABLE bulk AS SELECT repeat('x', 1000) FROM generate_series(1, 12000)"
     sql(former, f"BEGIN; {load}; ROLLBACK;")
     assert "lags by more than maximum_lag_on_failover" in told("NO standby takes over")
 
     lost = agent_of(service, former)
     service.cluster.agent_kill(lost)
-    signal_receivers("CONT")
+    send_signal("CONT", receivers)
     text = told("but no synchronous commit")
     assert f"maximum_lag_on_failover. Bring back {former}. Or lose" in text
     assert "is the better choice" in told("it is not the synchronous standby")
