@@ -14,10 +14,9 @@ from dataclasses import replace
 from holdfast.core.offers.attempt import MatchingState, StartAttempt
 from holdfast.core.offers.guardrails import start_breach
 from holdfast.core.offers.outcomes import WAIT, WaitOutcome
-from holdfast.core.offers.unreachable_agents import offers_volumes_under_new_id
 from holdfast.core.offers.unrecorded_tasks import unrecorded_task
 from holdfast.core.placement.guardrails import as_refusal
-from holdfast.core.records.external_writers import awaits_unmount, may_write, possible_writers
+from holdfast.core.records.external_writers import possible_writers
 from holdfast.core.records.move_doubt import why_move_blocks_start
 from holdfast.core.replicated.supply import has_lost_storage
 from holdfast.service.external_volumes import forbidden_mount
@@ -68,28 +67,8 @@ def wait_for_doubtful_move(matching: MatchingState, attempt: StartAttempt) -> Wa
     why = why_move_blocks_start(matching.ledger, name)
     if not why:
         return None
-    _record_new_agent_id(matching, name)
     matching.result.refuse(name, matching.ledger.moves[name].source_host, why)
     return WAIT
-
-
-def _record_new_agent_id(matching: MatchingState, name: str) -> None:
-    """Store the new id with which the agent of a stopped instance offers all its volumes.
-
-    Otherwise only a launch stores it. Until then the agent would count as lost, and operators would
-    be advised to replace the instance. The old id stays while it is needed to tell who may still
-    write to an external or a replicated volume.
-    """
-    ledger = matching.ledger
-    pod = ledger.pods[name]
-    if pod.reservation is None or not all(task.dead for task in pod.tasks):
-        return
-    if pod.replicated_volume_ids or may_write(ledger, pod) or awaits_unmount(ledger, pod):
-        return
-    offer = matching.agents.pool_that_offers(pod.reservation)
-    if offer is not None and offers_volumes_under_new_id(pod.reservation, offer):
-        reservation = replace(pod.reservation, agent_id=offer.agent_id)
-        ledger.put_pod(replace(pod, reservation=reservation))
 
 
 def wait_for_writers(matching: MatchingState, attempt: StartAttempt) -> WaitOutcome | None:

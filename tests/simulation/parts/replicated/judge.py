@@ -186,7 +186,7 @@ class StorageJudge(Judge, Watch):
         mount = self.mounts.get(client)
         if mount is None or not mount.mounted or self.failovers.last[mount.pod] >= mount.since:
             return
-        is_away = mount.agent.cut or mount.agent.was_away_since(mount.since)
+        is_away = not mount.agent.reachable or mount.agent.was_away_since(mount.since)
         troubled = is_away or self.troubled_until >= mount.since
         left_behind = mount.attachment.launch in self.failovers.executors
         if not (troubled or left_behind) and self.schedulers[-1].clock_is_right:

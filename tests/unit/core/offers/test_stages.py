@@ -149,18 +149,12 @@ def test_an_unrecorded_task_holds_the_instance(new, monkeypatch, stage):
     assert new.refusals == {"host-2": "a task"}
 
 
-@pytest.mark.parametrize("agent_id", ["agent-1", "new"])
-def test_a_doubtful_move_holds_the_instance_on_the_agent_that_offers_it(
-    with_data, monkeypatch, agent_id
-):
-    own_offer = replace(with_data.own_offer(), agent_id=agent_id)
-    assert with_data.run(start_checks.wait_for_doubtful_move, own_offer) is None
+def test_a_doubtful_move_holds_the_instance(new, monkeypatch):
+    new.run(start_checks.wait_for_doubtful_move, offer(1))
     monkeypatch.setattr(start_checks, "why_move_blocks_start", lambda *_: "in doubt")
-    move = SimpleNamespace(source_host="host-2")
-    monkeypatch.setattr(with_data.ledger, "moves", {"db-0": move})
-    assert start_checks.wait_for_doubtful_move(with_data.matching, with_data.attempt) is WAIT
-    assert with_data.refusals == {"host-2": "in doubt"}
-    assert with_data.pod.reservation.agent_id == agent_id
+    new.matching.ledger = SimpleNamespace(moves={"db-0": SimpleNamespace(source_host="host-2")})
+    assert start_checks.wait_for_doubtful_move(new.matching, new.attempt) is WAIT
+    assert new.refusals == {"host-2": "in doubt"}
 
 
 @pytest.mark.parametrize(
