@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from holdfast.core.offers import start_checks
+from holdfast.core.offers import evaluator
 from holdfast.core.tasks.echo import Echo
 from tests.simulation.disruption_judge import Coordinator
 from tests.simulation.faults import Fault, parsed, plan
@@ -113,20 +113,38 @@ def test_the_judge_waits_for_the_master_if_an_agent_that_is_cut_off_stops():
     assert not run(700152).violations
 
 
-def source_returns_with_a_new_id_while_its_move_is_in_doubt():
-    faults = "25:pod_move_limited:9602,28.64:update:6,36.92:proven/forget_tasks:7608"
-    return run(800811, parsed(f"{faults},43.47:update:3165"), service="encryption")
-
-
-def test_the_source_of_a_doubted_move_keeps_its_instance_if_it_returns_with_a_new_id():
-    outcome = source_returns_with_a_new_id_while_its_move_is_in_doubt()
+def test_the_judge_allows_a_fence_if_the_agent_has_been_down_since_before_the_mount():
+    faults = "40.07:launched/agent_restart:1940,126.54:pod_replace_named:8043"
+    faults += ",135:pod_replace_named:5547,160:destroy_volume:7699"
+    outcome = run(800264, parsed(faults), service="encrypted-replicas")
+    assert outcome.counts["fenced"]
     assert not outcome.violations
-    trace = "\n".join(outcome.trace)
-    assert "starting db-0 on host-1 again" in trace.partition("registered as agent-1.1")[2]
-    assert "EMPTY" not in trace
 
 
-def test_a_source_that_stays_lost_after_its_return_is_found(monkeypatch):
-    monkeypatch.setattr(start_checks, "_record_new_agent_id", lambda matching, name: None)
-    (found, *_) = source_returns_with_a_new_id_while_its_move_is_in_doubt().violations
+RETURNS_DURING_A_DOUBTED_MOVE = {
+    800811: "25:pod_move_limited:9602,28.64:update:6,36.92:proven/forget_tasks:7608,"
+    "43.47:update:3165",
+    801596: "25:empty_host:2253,29.63:other_secret:2397,44.99:power_loss_new_id:4119,"
+    "59.31:keys_lost:2193",
+}
+"""Faults by seed. The source returns with a new id while its task is ended, or unknown."""
+
+
+def return_during_a_doubted_move(seed):
+    return run(seed, parsed(RETURNS_DURING_A_DOUBTED_MOVE[seed]), service="encryption")
+
+
+@pytest.mark.parametrize("seed", RETURNS_DURING_A_DOUBTED_MOVE)
+def test_a_waiting_instance_keeps_its_agent_if_that_returns_with_a_new_id(seed):
+    outcome = return_during_a_doubted_move(seed)
+    assert not outcome.violations
+    after_return = "\n".join(outcome.trace).partition(", and has all its volumes")[2]
+    assert re.search(r"starting db-0 on host-\d again", after_return)
+    assert "EMPTY" not in after_return
+
+
+@pytest.mark.parametrize("seed", RETURNS_DURING_A_DOUBTED_MOVE)
+def test_an_agent_that_stays_lost_after_its_return_is_found(monkeypatch, seed):
+    monkeypatch.setattr(evaluator, "record_returned_agent", lambda matching, name: None)
+    (found, *_) = return_during_a_doubted_move(seed).violations
     assert found.startswith("BEST: db-0: the way `empty` is advised")

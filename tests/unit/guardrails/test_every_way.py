@@ -68,7 +68,7 @@ PLACES = {
             "core.offers.cannot_encrypt:leave_agent",
             "core.offers.guardrails:record_fault_domain",
             "core.offers.relabelling:_store_reservation",
-            "core.offers.start_checks:_record_new_agent_id",
+            "core.offers.returned_agents:record_returned_agent",
             "core.offers.unexpected_resources:_update_retired_location",
             "core.offers.unreachable_agents:_with_tasks_lost",
             "core.records.first_time_work:protect_outdated_instance",

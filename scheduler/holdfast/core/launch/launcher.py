@@ -195,18 +195,11 @@ class Launcher:
 
     def _task_records(self, requirement: Requirement, pod: Pod, now: float) -> tuple[Task, ...]:
         """Return all task records of the instance after the launch, in the order of svc.yml."""
-        tasks = {task.name: task for task in pod.tasks}
+        previous_tasks = pod.tasks
         if not requirement.joins_executor:
-            # A new executor starts only where the entire reservation is offered, which proves that
-            # no previous task runs. If Mesos reports one all the same, the scheduler kills it.
-            vanished = [task for task in pod.tasks if not task.dead]
-            if vanished:
-                # Store their ids, so that they are not taken for a sign of outdated records.
-                self._ledger.give_up(task.id for task in vanished)
-            for task in vanished:
-                tasks[task.name] = replace(
-                    task, state=TaskState.GONE, ready=False, since=now, message=VACANT
-                )
+            # A new executor starts only where the entire reservation is offered.
+            previous_tasks = end_vanished_tasks(self._ledger, pod, now)
+        tasks = {task.name: task for task in previous_tasks}
 
         is_same_definition = self._ledger.configs.comparison_with(
             requirement.spec.type, requirement.config_id
@@ -305,6 +298,23 @@ def _done_without_record(
     }
     done |= {name: id_ for name, id_ in finished.items() if name not in recorded}
     return done
+
+
+def end_vanished_tasks(ledger: Ledger, pod: Pod, now: float) -> tuple[Task, ...]:
+    """Return the instance's task records after an offer has proved that none of its tasks runs.
+
+    If Mesos reports such a task all the same, the scheduler kills it. Its id is stored here, so
+    that it is not taken for a sign of outdated records.
+    """
+    vanished_ids = [task.id for task in pod.tasks if not task.dead]
+    if vanished_ids:
+        ledger.give_up(vanished_ids)
+    return tuple(
+        task
+        if task.dead
+        else replace(task, state=TaskState.GONE, ready=False, since=now, message=VACANT)
+        for task in pod.tasks
+    )
 
 
 def _for_launch_on(ledger: Ledger, pod: Pod, agent_id: str) -> Pod:

@@ -40,6 +40,7 @@ from holdfast.core.offers.held_offers import NO_CONTEXT, OfferContext
 from holdfast.core.offers.offered_agents import OfferedAgents
 from holdfast.core.offers.outcomes import AgentOperations, LaunchOutcome
 from holdfast.core.offers.resizing import Resizing
+from holdfast.core.offers.returned_agents import record_returned_agent
 from holdfast.core.offers.rounds import OfferRound, RoundPlanner
 from holdfast.core.offers.stages import run_stages
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
@@ -296,8 +297,11 @@ class OfferEvaluator:
         """
         attempt = StartAttempt(wanted)
         outcome = run_stages(matching, attempt)
+        if isinstance(outcome, AgentOperations):
+            return outcome
         if not isinstance(outcome, LaunchOutcome):
-            return outcome if isinstance(outcome, AgentOperations) else None
+            record_returned_agent(matching, wanted.name)
+            return None
         placement = outcome.placement
         features = self._inspections.features_of(placement.reservation.agent_id)
         operations, log_lines = self.launcher.launch(
