@@ -41,10 +41,14 @@ pytestmark = pytest.mark.skipif(
 
 
 def settings(store: str) -> dict[str, str]:
-    """The settings of the service, with an archive in the object store."""
+    """The settings of the service, with an archive in the object store.
+
+    The tests promote a standby about ten times. Each time leaves one more file of 16 MB within
+    `wal_keep_size`, so the smallest volume of 512 MB would rightly be reported as filling.
+    """
     return {
         **{"FRAMEWORK_USER": getpass.getuser(), "BACKUP_REPOSITORY": "archive"},
-        **{"FRAMEWORK_NAME": NAME, "NODE_CPUS": "0.5", "NODE_MEM": "512", "NODE_DISK": "512"},
+        **{"FRAMEWORK_NAME": NAME, "NODE_CPUS": "0.5", "NODE_MEM": "512", "NODE_DISK": "1024"},
         **{"MAX_CONNECTIONS": "30", "DRILLS": "true"},
         **{"WAL_ARCHIVE": "s3://wal/archive", "WAL_ARCHIVE_OPTIONS": f"--endpoint-url {store}"},
     }
