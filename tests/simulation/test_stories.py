@@ -148,3 +148,10 @@ def test_an_agent_that_stays_lost_after_its_return_is_found(monkeypatch, seed):
     monkeypatch.setattr(evaluator, "record_returned_agent", lambda matching, name: None)
     (found, *_) = return_during_a_doubted_move(seed).violations
     assert found.startswith("BEST: db-0: the way `empty` is advised")
+
+
+def test_the_advised_restore_finds_the_made_up_backup_after_a_backup_has_run():
+    faults = "25:pod_move_limited:8581,25.11:back_up:3128,35.97:wipe:9035"
+    outcome = run(900817, parsed(faults), service="encryption")
+    assert not outcome.violations
+    assert any("Restore db-0? [y/N]: y" in line for line in outcome.trace)

@@ -17,7 +17,7 @@ from holdfast.core import operator_commands as od
 from holdfast.core.errors import CommandOutcome
 from holdfast.core.offers.revive import SWEEP_PERIOD
 from holdfast.core.plans.derive import custom_specs
-from holdfast.core.records.catalog import Backup, BackupListing
+from holdfast.core.records.catalog import Backup, BackupFolder, BackupListing
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.ledger import TARGET_PATH
 from holdfast.core.records.moves import PHASES_BEFORE_SWITCH, Move, MovePhase
@@ -29,7 +29,7 @@ from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.recovery.proposal import REPLACE_POD
 from holdfast.core.volumes.named import resizable_volumes
 from holdfast.service.encode import config_id
-from holdfast.service.hosted import Hosted
+from holdfast.service.hosted import Hosted, backup_folders
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import Goal, PodSpec, ServiceSpec
 from holdfast.state.store import Writes
@@ -824,8 +824,13 @@ class World:
         if self.backups is not None:
             return self.backups.operator.listing()
         pods = (pod for pod in self.target.pods if any(task.backup for task in pod.tasks))
-        runs = (_made_up_run(pod, 10_000 + number) for number, pod in enumerate(pods))
-        return listed(*(backup for run in runs for backup in run))
+        own = self.newest.view.framework_id
+        runs = (_made_up_run(pod, 10_000 + n, installation=own) for n, pod in enumerate(pods))
+        found = listed(*(backup for run in runs for backup in run))
+        # A folder that the scheduler has backed up to counts as unreadable if it is missing.
+        repositories = backup_folders(self.target)
+        folders = frozenset(BackupFolder(name, path) for path, name in repositories.items())
+        return replace(found, folders=folders)
 
     def restore_made_up_backup(self, pod: PodSpec, number: int) -> None:
         run = _made_up_run(pod, number)
@@ -925,9 +930,9 @@ def _is_open(move: Move, pod: Pod | None) -> bool:
     return move.phase not in (MovePhase.DONE, MovePhase.CANCELLED)
 
 
-def _made_up_run(pod: PodSpec, number: int) -> list[Backup]:
+def _made_up_run(pod: PodSpec, number: int, **said: str) -> list[Backup]:
     backup = next(task.backup for task in pod.tasks if task.backup)
-    said = {"name": backup.name, "count": pod.count, "for_all": bool(backup.member)}
+    said |= {"name": backup.name, "count": pod.count, "for_all": bool(backup.member)}
     return [saved(f"{number:07x}{n}"[-8:], f"{pod.type}-{n}", **said) for n in range(pod.count)]
 
 
