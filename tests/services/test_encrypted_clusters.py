@@ -233,6 +233,7 @@ def test_rabbitmq_leaves_nothing_plain(tmp_path):
 
 
 @harness.needs("etcd", "etcdctl", "restic")
+@pytest.mark.filterwarnings("ignore:.*utcnow:DeprecationWarning:minio")  # when it signs the form
 def test_seaweedfs_leaves_nothing_plain(tmp_path):
     """The marker is also in the metadata of an object, which a backup writes to files."""
     settings = {"NODE_CPUS": "0.3", "NODE_DISK": "1536", "META_DISK": "256"}
