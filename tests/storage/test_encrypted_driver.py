@@ -1,14 +1,10 @@
 """The driver with encrypted volumes on real Ceph. These tests do the executor's part."""
 
 import errno
-import io
 import os
 import pwd
 import subprocess
-import sys
-import tarfile
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
@@ -17,6 +13,7 @@ from holdfast.agent.ceph.rules.claim import KeyName
 from holdfast.agent.ceph.rules.faults import Fault, StorageError
 from holdfast_executor.contract.encryption import SUBFOLDER
 from holdfast_executor.volumes import fence_watch, fscrypt
+from tests.releases.install import installed
 from tests.releases.table import BY_VERSION
 from tests.storage.agents import SERVICE, Agent, next_launch, write
 
@@ -37,20 +34,12 @@ def unlocked(top):
 
 def driver_of(version, folder):
     """Return the driver that this release writes."""
-    command = ["git", "archive", BY_VERSION[version].commit, "scheduler", "executor"]
-    done = subprocess.run(command, cwd=Path(__file__).parents[2], capture_output=True)
-    if done.returncode:
-        pytest.skip(f"this clone lacks the commit of {version}")
-    with tarfile.open(fileobj=io.BytesIO(done.stdout)) as archive:
-        archive.extractall(folder)
     code = (
-        "import pathlib, sys; sys.path[:0] = 'scheduler', 'executor';"
-        "from holdfast.storage import program; program.write(pathlib.Path('dvdcli'));"
-        "print(program.__file__)"
+        "import pathlib; from holdfast.storage import program;program.write(pathlib.Path('dvdcli'))"
     )
-    assert str(folder) in subprocess.check_output(
-        [sys.executable, "-c", code], cwd=folder, text=True
-    )
+    folder.mkdir()
+    python = installed(BY_VERSION[version]).bin / "python"
+    subprocess.run([python, "-I", "-c", code], cwd=folder, check=True)
     return folder / "dvdcli"
 
 
