@@ -7,7 +7,7 @@ import pytest
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core import operator_commands as od
-from holdfast.core.records.causes import BACK_AS_ANOTHER
+from holdfast.core.records.causes import BACK_AS_ANOTHER, VACANT
 from holdfast.core.records.encode import pod_from_json
 from holdfast.core.tasks.reconciler import SILENT_SECONDS
 from holdfast.mesos.messages import TaskState, TaskStatus
@@ -110,11 +110,11 @@ def test_volumes_that_were_seen_are_known_to_exist() -> None:
     del agent.reserved[key]
     for _ in range(int(SILENT_SECONDS) * 2):
         world.step(ev.OffersReceived((agent.offer("0/agent-101", 8.0),)), after=1.0)
-    assert lost(world)
+    assert world.task("db-0", "node").message == VACANT
     assert world.names_launched() == []
     held = world.pod("db-0").reservation
     assert held is not None
-    assert held.confirmed
+    assert (held.agent_id, held.confirmed) == ("agent-101", True)
 
 
 def lost(world: World) -> bool:
