@@ -150,8 +150,16 @@ def test_an_agent_that_stays_lost_after_its_return_is_found(monkeypatch, seed):
     assert found.startswith("BEST: db-0: the way `empty` is advised")
 
 
-def test_the_advised_restore_finds_the_made_up_backup_after_a_backup_has_run():
-    faults = "25:pod_move_limited:8581,25.11:back_up:3128,35.97:wipe:9035"
-    outcome = run(900817, parsed(faults), service="encryption")
+LOSSES_AFTER_A_BACKUP = {
+    900817: "25:pod_move_limited:8581,25.11:back_up:3128,35.97:wipe:9035",
+    902852: "24:cannot_copy:479,24:copying/back_up:1681,25:empty_host:7067,"
+    "49.63:reserved/wipe_meta:6377,56.72:pod_move_limited:8801,58.07:keys_lost:3375",
+}
+"""Faults by seed. The lost instance is backed up by a command, or while it is stopped."""
+
+
+@pytest.mark.parametrize("seed", LOSSES_AFTER_A_BACKUP)
+def test_the_advised_restore_can_use_the_made_up_backup(seed):
+    outcome = run(seed, parsed(LOSSES_AFTER_A_BACKUP[seed]), service="encryption")
     assert not outcome.violations
-    assert any("Restore db-0? [y/N]: y" in line for line in outcome.trace)
+    assert any(line.endswith("-0 was restored") for line in outcome.trace)

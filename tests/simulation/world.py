@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 import structlog
 
+from holdfast.agent.backup.rules.manifest import COMMAND, FILES
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core import operator_commands as od
@@ -31,7 +32,7 @@ from holdfast.core.volumes.named import resizable_volumes
 from holdfast.service.encode import config_id
 from holdfast.service.hosted import Hosted, backup_folders
 from holdfast.service.instance_names import type_of
-from holdfast.service.model import Goal, PodSpec, ServiceSpec
+from holdfast.service.model import Goal, PodSpec, ServiceSpec, SnapshotMode
 from holdfast.state.store import Writes
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.commands import command_for
@@ -933,6 +934,7 @@ def _is_open(move: Move, pod: Pod | None) -> bool:
 def _made_up_run(pod: PodSpec, number: int, **said: str) -> list[Backup]:
     backup = next(task.backup for task in pod.tasks if task.backup)
     said |= {"name": backup.name, "count": pod.count, "for_all": bool(backup.member)}
+    said["method"] = COMMAND if backup.snapshot is SnapshotMode.COMMAND else FILES
     return [saved(f"{number:07x}{n}"[-8:], f"{pod.type}-{n}", **said) for n in range(pod.count)]
 
 
