@@ -50,8 +50,13 @@ class AgentSearch:
         """The search for restored instances."""
         self._near_replicas = NearReplicaSearch(ledger, inspections)
         """The search for instances with replicated volumes."""
-        self.spreading = Spreading(ledger)
+        self._spreading = Spreading(ledger)
         """Lets an instance with a SPREAD constraint wait for a zone with fewer peers to offer."""
+
+    def on_offers(self, pools: Collection[AgentPool], now: float) -> None:
+        """Remember the agents of a set of offers, so that an instance can wait for a better one."""
+        self._spreading.on_offers(pools)
+        self._near_replicas.on_offers(pools, now)
 
     def find(
         self,
@@ -88,7 +93,7 @@ class AgentSearch:
             )
 
         def try_with_spreading(pool: AgentPool) -> Placement | Refusal:
-            return self.spreading.refusal(spec, pool, peers, now) or try_agent(pool)
+            return self._spreading.refusal(spec, pool, peers, now) or try_agent(pool)
 
         has_replicated_volumes = spec.data_outlives_agent
         # A restored instance first tries its previous agent. `preferred` is False if it should not
@@ -114,7 +119,7 @@ class AgentSearch:
             # With None, all instances of the spec share one queue of agents and its refusals.
             outcome = agents.place(spec, role, peers, check, None if is_shared else excluded_ids)
             if isinstance(outcome, Placement):
-                self.spreading.on_placed(spec)
+                self._spreading.on_placed(spec)
         if outcome is None or isinstance(outcome, Placement):
             return outcome
         earlier_refusals = result.refusals.get(name)

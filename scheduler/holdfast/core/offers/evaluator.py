@@ -149,7 +149,7 @@ class OfferEvaluator:
             other_pools = group_into_pools(context.with_unrecorded_volume)
             all_pools = chain(round_.pools.values(), other_pools.values())
             result.unrecorded = self.unexpected.find_unrecorded_volumes(all_pools)
-        self._agent_search.spreading.on_offers(round_.pools.values())
+        self._agent_search.on_offers(round_.pools.values(), now)
         agents = OfferedAgents(round_.pools, self._ledger.index, round_.instance_limit)
         # A task that is recorded as running must have ended if its volumes are offered.
         tasks_to_reconcile = contradicted_tasks(self._ledger, round_.pools.values())

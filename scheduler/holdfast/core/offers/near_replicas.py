@@ -6,14 +6,14 @@ agents first, and adds farther agents only if the instance fits on none of them.
 just failed to attach a volume is refused. For some time after that it is allowed again but comes
 last, whatever its distance.
 
-The scheduler must ask an agent once whether it supports such volumes, and declines the agent's
-offers meanwhile. So that a farther agent does not win by answering first, the instance waits a few
-seconds for a nearer agent.
+A farther agent must not win only because it offers first. So the instance waits a few seconds for a
+nearer agent whose offers were just declined without a try. That happens before the instance needs
+an agent, and while the scheduler asks an agent whether it supports such volumes.
 
 A *pool* is the combined offers of one agent.
 """
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
 from holdfast.core.offers.agent_features import AgentInspections
@@ -32,14 +32,14 @@ from holdfast.core.replicated.near_copy import (
 from holdfast.service.model import PodSpec
 
 ANSWER_SECONDS = 5.0
-"""How long an instance waits for a nearer agent to answer the question and to offer again."""
+"""How long an instance waits for a nearer agent to offer again."""
 
 
 class _AwaitedAgent(NamedTuple):
-    """An agent whose offers were declined because the question about its features was open."""
+    """An agent whose offers were declined before an instance could be tried on them."""
 
-    asked_at: float
-    """When the question was sent."""
+    since: float
+    """When it made the offers, or when the open question about its features was sent."""
     pool: AgentPool
     """The declined offers, which show the agent's host and zone."""
 
@@ -54,6 +54,12 @@ class NearReplicaSearch:
         """Asks agents which features they support."""
         self._awaited: dict[str, _AwaitedAgent] = {}
         """The agents whose next offer is worth waiting for, by agent id."""
+
+    def on_offers(self, pools: Iterable[AgentPool], now: float) -> None:
+        """Remember the agents of a set of offers, until an instance is tried on them."""
+        if any(spec.data_outlives_agent for spec in self._ledger.service.pods):
+            self._forget_overdue(now)
+            self._awaited |= {pool.agent_id: _AwaitedAgent(now, pool) for pool in pools}
 
     def place(
         self,
@@ -113,9 +119,12 @@ class NearReplicaSearch:
             asked_at = self._inspections.pending_since(pool.agent_id)
             if asked_at is not None:
                 self._awaited[pool.agent_id] = _AwaitedAgent(asked_at, pool)
+        self._forget_overdue(now)
+        return [agent.pool for agent in self._awaited.values()]
+
+    def _forget_overdue(self, now: float) -> None:
         self._awaited = {
             agent_id: agent
             for agent_id, agent in self._awaited.items()
-            if now - agent.asked_at < ANSWER_SECONDS
+            if now - agent.since < ANSWER_SECONDS
         }
-        return [agent.pool for agent in self._awaited.values()]
