@@ -5,7 +5,9 @@ import re
 import pytest
 
 from holdfast.core.offers import evaluator
+from holdfast.core.offers.near_replicas import NearReplicaSearch
 from holdfast.core.tasks.echo import Echo
+from holdfast.core.volumes.from_agent import LocalVolumeKeeper
 from tests.simulation.disruption_judge import Coordinator
 from tests.simulation.faults import Fault, parsed, plan
 from tests.simulation.run import report, run, shrink
@@ -163,3 +165,32 @@ def test_the_advised_restore_can_use_the_made_up_backup(seed):
     outcome = run(seed, parsed(LOSSES_AFTER_A_BACKUP[seed]), service="encryption")
     assert not outcome.violations
     assert any(line.endswith("-0 was restored") for line in outcome.trace)
+
+
+def return_to_a_host_that_another_move_has_taken():
+    faults = "24:proven/wipe_meta/target:8679,25:pod_move:6633,33.65:pod_move_limited:9922"
+    return run(902727, parsed(faults), service="encryption")
+
+
+def test_a_refused_return_names_the_move_that_is_in_its_way():
+    outcome = return_to_a_host_that_another_move_has_taken()
+    assert not outcome.violations
+    after_refusal = "\n".join(outcome.trace).partition("The move of db-0 to host-3 is in the way")
+    assert "starting db-1 on host-3 again on its volumes" in after_refusal[2]
+
+
+def test_a_return_and_a_move_that_wait_for_each_other_are_found(monkeypatch):
+    monkeypatch.setattr(LocalVolumeKeeper, "_advise_to_cancel", lambda *_: "")
+    (found, *_) = return_to_a_host_that_another_move_has_taken().violations
+    assert found.startswith("LIVENESS")
+
+
+def test_a_failover_waits_for_a_nearer_agent_that_it_has_just_declined():
+    """An agent that gets an UNRESERVE offers again at once, before the REVIVE takes effect."""
+    assert not run(900108, service="encrypted-replicas").violations
+
+
+def test_a_failover_to_the_agent_that_offers_first_is_found(monkeypatch):
+    monkeypatch.setattr(NearReplicaSearch, "on_offers", lambda *_: None)
+    (found, *_) = run(900108, service="encrypted-replicas").violations
+    assert found.startswith("NEAR")

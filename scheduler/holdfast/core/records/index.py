@@ -323,15 +323,15 @@ class LedgerIndex:
         """Return the ids of the retired reservations that the instance has left."""
         return tuple(self._retired_by_instance.get(name, ()))
 
-    def peers_of(self, name: str, pod_type: str) -> PeerLocations:
+    def peers_of(self, name: str, pod_type: str, cancelled: Iterable[str] = ()) -> PeerLocations:
         """Return the locations that count when the instance `name` of the pod type is placed.
 
         These are the reservations of the other instances, the targets of their moves, and their
-        retired reservations that have a live task.
+        retired reservations that have a live task. The moves of the instances in `cancelled` are
+        left out.
         """
-        return self._peers[pod_type].without(
-            name, _move_target_owner(name), *self.live_retired_of(name)
-        )
+        targets = map(_move_target_owner, (name, *cancelled))
+        return self._peers[pod_type].without(name, *targets, *self.live_retired_of(name))
 
     def oldest_first(self, owners: Iterable[str]) -> list[str]:
         """Sort names of instances or ids of retired reservations by when they were first added."""

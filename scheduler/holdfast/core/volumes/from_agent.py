@@ -43,6 +43,7 @@ from holdfast.core.records.external_writers import may_write
 from holdfast.core.records.first_time_work import skip_first_time_work_if_used
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.moves import Move
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.reservations import Reservation
 from holdfast.core.records.task_records import Task
@@ -175,13 +176,32 @@ class LocalVolumeKeeper:
             raise Conflict(
                 describe_kept_volumes(self._ledger, retired.former_record, retired.reason)
             )
-        spec = self._ledger.service.pod(retired.former_record.type)
-        refusal = maintenance_refusal(self._ledger, retired.reservation.hostname)
-        if refusal is None and returns_alone:
-            peers = self._ledger.index.peers_of(retired.pod, spec.type)
-            refusal = first_refusal(spec.placement, retired.reservation, peers)
-        if refusal is not None:
+        if refusal := maintenance_refusal(self._ledger, retired.reservation.hostname):
             raise self._former(retired).refusal(refusal)
+        if returns_alone and (refusal := self._placement_refusal(retired)):
+            advice = self._advise_to_cancel(
+                retired, lambda move: self._placement_refusal(retired, [move.pod]) is None
+            )
+            raise self._former(retired).refusal(f"{refusal}{advice}")
+
+    def _placement_refusal(self, retired: Retired, cancelled: Sequence[str] = ()) -> Refusal | None:
+        """Return the rule that forbids the return, even if these instances' moves are cancelled."""
+        spec = self._ledger.service.pod(retired.former_record.type)
+        peers = self._ledger.index.peers_of(retired.pod, spec.type, cancelled)
+        return first_refusal(spec.placement, retired.reservation, peers)
+
+    def _advise_to_cancel(self, retired: Retired, is_in_the_way: Callable[[Move], bool]) -> str:
+        """Return a further sentence for a refusal if another instance's move causes it, or "".
+
+        That move may never end by itself, because it waits until this instance runs again.
+        """
+        for move in self._ledger.moves.values():
+            if move.pod != retired.pod and move.wants_target and is_in_the_way(move):
+                return (
+                    f". The move of {move.pod} to {move.target_host} is in the way, so first type"
+                    f" `holdfast pod move {move.pod} --cancel`"
+                )
+        return ""
 
     def _are_all_offered(self, records: Sequence[Retired], now: float) -> bool:
         """Return whether each reservation that needs an offer has had one. Raises Conflict."""
@@ -232,6 +252,7 @@ class LocalVolumeKeeper:
             why = (
                 f"agent {host}, which has the volume, has no room for {retired.pod} ({wait.lacks})"
             )
+            why += self._advise_to_cancel(retired, lambda move: move.target_host == host)
         else:
             why = (
                 f"agent {host} does not offer the volume: the agent is unreachable, or something"

@@ -14,6 +14,7 @@ from holdfast.mesos.messages import TaskState
 from holdfast.service.model import AfterReplaceSpec, Goal, ServiceSpec, VolumeSpec
 from tests.commands import status_of
 from tests.unit.core.made_up_offers import UNIQUE_HOST
+from tests.unit.core.moves.copying import copying
 from tests.unit.core.recovery.test_policy import host, lost
 from tests.unit.core.test_plan_engine import DATA, build, changed, deployed, task, with_pod
 from tests.unit.core.world import ENDS, STARTS, World
@@ -259,6 +260,21 @@ def test_what_runs_is_left_alone_while_the_volume_is_not_offered() -> None:
     assert "has no room for db-0 (cpus: needs 0.6" in world.answer
     assert world.killed == ["db-0-node"], "the former one, when its agent came back"
     assert volume(world) != data
+
+
+def test_a_move_that_takes_the_room_is_named() -> None:
+    world = deployed(build(task("node", volumes=DATA), count=2, **ANYWHERE), agents=3)
+    data, number = volume(world), lost(world, "db-0")
+    give_up(world)
+    world.settle()
+    world.find(number)
+    world.settle()
+    former_host = left(world).reservation.hostname
+    copying(world, "db-1", to=former_host)
+    world.free_cpus = 0.1
+    assert restore(world, data) == 409
+    assert "has no room for db-0" in world.answer
+    assert f"The move of db-1 to {former_host} is in the way" in world.answer
 
 
 def test_the_budget_is_kept_unless_by_force() -> None:
