@@ -194,3 +194,10 @@ def test_a_failover_to_the_agent_that_offers_first_is_found(monkeypatch):
     monkeypatch.setattr(NearReplicaSearch, "on_offers", lambda *_: None)
     (found, *_) = run(900108, service="encrypted-replicas").violations
     assert found.startswith("NEAR")
+
+
+def test_a_return_sees_the_offer_that_arrives_while_it_waits_for_a_slow_master():
+    faults = parsed("25:empty_host:1019,36.70:stream_half_open:2687")
+    outcome = run(901172, faults, service="moves")
+    assert not outcome.violations
+    assert any("reply 200: app-0 starts on volume 0004" in line for line in outcome.trace)

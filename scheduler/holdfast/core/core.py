@@ -292,11 +292,13 @@ class Core:
 
         parts.tasks.step(now)  # declines the offers of failed calls again
         self._update_duplicates(now)
-        # An offer can prove that a task has ended, or that its external volume is unmounted.
+        # An offer can prove that a task has ended, that its external volume is unmounted, or that a
+        # retired volume still exists.
         parts.unreachable_agents.check_silent_agents(parts.offers.current_group(), now)
         parts.unmounts.update_from_offers(
             parts.offers.current_group(), self._session.subscribed_at, now
         )
+        parts.retired_local_volumes.update_from_offers(now)
 
     def _on_command(self, command: Command, now: float) -> None:
         """Carry out the command and reply, or defer the command to the next step."""

@@ -72,8 +72,6 @@ class _OfferWait:
     """When the volumes were last offered, or None if they were not."""
     agent: AgentPool | None = None
     """The agent that offered them, with its offered resources."""
-    lacks: Refusal | None = None
-    """The resource that the agent did not have enough of for the instance, if any."""
 
 
 class LocalVolumeKeeper:
@@ -101,6 +99,22 @@ class LocalVolumeKeeper:
         """Return the ids of the agents whose offers a waiting command will need again soon."""
         retired = self._ledger.retired
         return {retired[id_].reservation.agent_id for id_ in self._waits if id_ in retired}
+
+    def update_from_offers(self, now: float) -> None:
+        """Record which of the awaited volumes are in the present offers.
+
+        The core calls this in each step. A command cannot look at the offers itself in a step in
+        which it waits for current task states, and the core declines them in that same step.
+        """
+        awaited = self._waits.keys() & self._ledger.retired.keys()
+        if not awaited:
+            return
+        for agent in group_into_pools(self._offers()).values():
+            for retired_id in awaited:
+                reservation = self._ledger.retired[retired_id].reservation
+                if are_all_volumes_offered(reservation, agent.offered_parts(reservation)):
+                    self._waits[retired_id].offered_at = now
+                    self._waits[retired_id].agent = agent
 
     def find(self, target: str, now: float) -> FormerData | None:
         """Return the retired reservation that has the volume with the id `target`, or None."""
@@ -207,51 +221,39 @@ class LocalVolumeKeeper:
         """Return whether each reservation that needs an offer has had one. Raises Conflict."""
         pods = self._ledger.pods
         vacated = [pods[retired.pod].reservation for retired in records if retired.pod in pods]
-        agents = group_into_pools(self._offers()).values()
-        # A list, so that every reservation is compared with the present offers.
-        results = [
-            self._is_offered(retired, vacated, agents, now)
-            for retired in records
-            if needs_offer(retired, pods.get(retired.pod))
-        ]
+        awaited = [retired for retired in records if needs_offer(retired, pods.get(retired.pod))]
+        for retired in awaited:
+            self._waits.setdefault(retired.id, _OfferWait(now))
+        self.update_from_offers(now)
+        # A list, so that each reservation can refuse the command.
+        results = [self._is_offered(retired, vacated, now) for retired in awaited]
         return all(results)
 
     def _is_offered(
-        self,
-        retired: Retired,
-        vacated: Sequence[Reservation | None],
-        agents: Collection[AgentPool],
-        now: float,
+        self, retired: Retired, vacated: Sequence[Reservation | None], now: float
     ) -> bool:
         """Return whether a recent offer had the volumes, and enough resources for the instance.
 
         `vacated` are the present reservations of the returning instances. Raises Conflict when the
         time for the offer is up.
         """
-        wait = self._waits.setdefault(retired.id, _OfferWait(now))
-        for agent in agents:
-            if are_all_volumes_offered(
-                retired.reservation, agent.offered_parts(retired.reservation)
-            ):
-                if breach := location_breach(self._ledger.guardrails, agent.region):
-                    raise self._former(retired).refusal(breach)
-                wait.offered_at = now
-                wait.agent = agent
-                wait.lacks = self._lacking_resource(retired, vacated, agent)
-
+        wait = self._waits[retired.id]
         if wait.offered_at is not None and now - wait.offered_at > OFFER_VALID_SECONDS:
             wait.since = now  # the offer is too old, so the wait begins again
             wait.offered_at = None
-        if wait.offered_at is not None and wait.lacks is None:
-            return True
+        lacks = None
+        if wait.offered_at is not None and wait.agent is not None:
+            if breach := location_breach(self._ledger.guardrails, wait.agent.region):
+                raise self._former(retired).refusal(breach)
+            lacks = self._lacking_resource(retired, vacated, wait.agent)
+            if lacks is None:
+                return True
         if now - wait.since < OFFER_TIMEOUT_SECONDS:
             return False
 
         host = retired.reservation.hostname
-        if wait.lacks is not None:
-            why = (
-                f"agent {host}, which has the volume, has no room for {retired.pod} ({wait.lacks})"
-            )
+        if lacks is not None:
+            why = f"agent {host}, which has the volume, has no room for {retired.pod} ({lacks})"
             why += self._advise_to_cancel(retired, lambda move: move.target_host == host)
         else:
             why = (
