@@ -252,7 +252,7 @@ def test_a_replacement_starts_empty_and_names_the_volume_that_was_found_in_the_s
 
 def test_a_restored_instance_waits_until_the_file_of_a_rebuild_is_confirmed():
     earlier = "71.88:restore_backup:1389,102.60:end_tasks:3001,123.39:go_back:5802"
-    faults = f"{earlier},239.62:restore_backup:6702,244.81:rebuild:6061,258.38:rebuild_wrongly:9015"
+    faults = f"{earlier},235.5:restore_backup:6702,244.81:rebuild:6061,258.38:rebuild_wrongly:9015"
     world = briefly(501995, faults, 30.0, "records")
     view = world.newest.view
     assert not world.judge.violations
