@@ -298,7 +298,7 @@ class Core:
         parts.unmounts.update_from_offers(
             parts.offers.current_group(), self._session.subscribed_at, now
         )
-        parts.retired_local_volumes.update_from_offers(now)
+        parts.retired_local_volumes.step(self._deferred_commands, now)
 
     def _on_command(self, command: Command, now: float) -> None:
         """Carry out the command and reply, or defer the command to the next step."""

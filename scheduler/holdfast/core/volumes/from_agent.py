@@ -20,7 +20,7 @@ from datetime import UTC, datetime
 
 from holdfast.core.disruption.cordon import maintenance_refusal
 from holdfast.core.disruption.stop_rules import StopRule
-from holdfast.core.errors import CommandRefused, Conflict
+from holdfast.core.errors import Conflict
 from holdfast.core.instances.activity import activities
 from holdfast.core.instances.activity_table import NEW_DATA_ACTIVITIES
 from holdfast.core.instances.after_replace import mark_dependents_for_restart
@@ -32,7 +32,7 @@ from holdfast.core.instances.replace import (
     origin_of,
     predecessor_after,
 )
-from holdfast.core.operator_commands import RestoreVolume
+from holdfast.core.operator_commands import Command, RestoreVolume
 from holdfast.core.placement.constraints import Refusal, first_refusal
 from holdfast.core.placement.evaluate import are_all_volumes_offered, take_room_to_grow
 from holdfast.core.placement.guardrails import location_breach, reservation_breach
@@ -62,16 +62,24 @@ OFFER_VALID_SECONDS = 60.0
 for svc.yml's `disruption-check`, which asks the service whether the instance may stop."""
 
 
+@dataclass(frozen=True, slots=True)
+class _SeenOffer:
+    """An agent that has offered the volumes, with its offered resources, and when it did."""
+
+    agent: AgentPool
+    at: float
+
+
 @dataclass(slots=True)
 class _OfferWait:
     """The wait for an offer that contains the volumes of one retired reservation."""
 
+    command_id: str
+    """The command that waits. The wait ends with it."""
     since: float
     """When the wait began."""
-    offered_at: float | None = None
-    """When the volumes were last offered, or None if they were not."""
-    agent: AgentPool | None = None
-    """The agent that offered them, with its offered resources."""
+    offer: _SeenOffer | None = None
+    """The last offer of the volumes, or None if there was none."""
 
 
 class LocalVolumeKeeper:
@@ -100,12 +108,22 @@ class LocalVolumeKeeper:
         retired = self._ledger.retired
         return {retired[id_].reservation.agent_id for id_ in self._waits if id_ in retired}
 
-    def update_from_offers(self, now: float) -> None:
-        """Record which of the awaited volumes are in the present offers.
+    def step(self, deferred_commands: Collection[Command], now: float) -> None:
+        """End the waits of commands that have their reply, and show the offers to the other waits.
 
-        The core calls this in each step. A command cannot look at the offers itself in a step in
-        which it waits for current task states, and the core declines them in that same step.
+        A command cannot look at the offers itself in a step in which it waits for current task
+        states, and the core declines them in that same step.
         """
+        deferred_ids = {command.id for command in deferred_commands}
+        self._waits = {
+            retired_id: wait
+            for retired_id, wait in self._waits.items()
+            if wait.command_id in deferred_ids
+        }
+        self._update_from_offers(now)
+
+    def _update_from_offers(self, now: float) -> None:
+        """Record which of the awaited volumes are in the present offers."""
         awaited = self._waits.keys() & self._ledger.retired.keys()
         if not awaited:
             return
@@ -113,8 +131,7 @@ class LocalVolumeKeeper:
             for retired_id in awaited:
                 reservation = self._ledger.retired[retired_id].reservation
                 if are_all_volumes_offered(reservation, agent.offered_parts(reservation)):
-                    self._waits[retired_id].offered_at = now
-                    self._waits[retired_id].agent = agent
+                    self._waits[retired_id].offer = _SeenOffer(agent, now)
 
     def find(self, target: str, now: float) -> FormerData | None:
         """Return the retired reservation that has the volume with the id `target`, or None."""
@@ -169,15 +186,10 @@ class LocalVolumeKeeper:
         # Refuse early if possible. But skip svc.yml's `disruption-check`, which sends a request. It
         # runs in the second call, once the volumes have been offered.
         may_stop({StopRule.CHECK})
-        try:
-            if not self._are_all_offered(records, now):
-                self._request_all_offers(now)
-                return False
-            may_stop(())
-        except CommandRefused:
-            for retired in records:
-                self._waits.pop(retired.id, None)
-            raise
+        if not self._are_all_offered(command, records, now):
+            self._request_all_offers(now)
+            return False
+        may_stop(())
         return True
 
     def _require_allowed_host(self, retired: Retired, returns_alone: bool) -> None:
@@ -217,14 +229,14 @@ class LocalVolumeKeeper:
                 )
         return ""
 
-    def _are_all_offered(self, records: Sequence[Retired], now: float) -> bool:
+    def _are_all_offered(self, command: Command, records: Sequence[Retired], now: float) -> bool:
         """Return whether each reservation that needs an offer has had one. Raises Conflict."""
         pods = self._ledger.pods
         vacated = [pods[retired.pod].reservation for retired in records if retired.pod in pods]
         awaited = [retired for retired in records if needs_offer(retired, pods.get(retired.pod))]
         for retired in awaited:
-            self._waits.setdefault(retired.id, _OfferWait(now))
-        self.update_from_offers(now)
+            self._waits.setdefault(retired.id, _OfferWait(command.id, now))
+        self._update_from_offers(now)
         # A list, so that each reservation can refuse the command.
         results = [self._is_offered(retired, vacated, now) for retired in awaited]
         return all(results)
@@ -238,14 +250,14 @@ class LocalVolumeKeeper:
         time for the offer is up.
         """
         wait = self._waits[retired.id]
-        if wait.offered_at is not None and now - wait.offered_at > OFFER_VALID_SECONDS:
+        if wait.offer is not None and now - wait.offer.at > OFFER_VALID_SECONDS:
             wait.since = now  # the offer is too old, so the wait begins again
-            wait.offered_at = None
+            wait.offer = None
         lacks = None
-        if wait.offered_at is not None and wait.agent is not None:
-            if breach := location_breach(self._ledger.guardrails, wait.agent.region):
+        if wait.offer is not None:
+            if breach := location_breach(self._ledger.guardrails, wait.offer.agent.region):
                 raise self._former(retired).refusal(breach)
-            lacks = self._lacking_resource(retired, vacated, wait.agent)
+            lacks = self._lacking_resource(retired, vacated, wait.offer.agent)
             if lacks is None:
                 return True
         if now - wait.since < OFFER_TIMEOUT_SECONDS:
@@ -328,7 +340,8 @@ class LocalVolumeKeeper:
             remarks.append(describe_kept_replicated(present, ledger.replicas))
 
         # 2. Store the returned record.
-        returned = self._returned_record(retired, present, wait.agent if wait else None, now)
+        agent = wait.offer.agent if wait and wait.offer else None
+        returned = self._returned_record(retired, present, agent, now)
         ledger.put_pod(returned, reason or restored)
         for volume in retired.reservation.volumes:
             # The scheduler may have found Ceph volumes for this path that no record had. Retire

@@ -262,6 +262,22 @@ def test_what_runs_is_left_alone_while_the_volume_is_not_offered() -> None:
     assert volume(world) != data
 
 
+def test_a_repeated_command_waits_for_the_offer_anew(monkeypatch) -> None:
+    world = deployed(single(), agents=2)
+    data, number = volume(world), lost(world, "db-0")
+    give_up(world)
+    world.settle()
+    world.step(od.RestoreVolume(data, False, id="first"))
+    with monkeypatch.context() as silent_master:
+        silent_master.setattr(world, "echoes_at_once", False)
+        silent_master.setattr(world, "_call_the_roll", lambda _: None)
+        world.until(lambda: "first" in world.replied)
+    assert "has not heard all" in world.replied["first"].body["message"]
+    world.now += 30
+    world.find(number)
+    assert restore(world, data) == 200, world.answer
+
+
 def test_a_move_that_takes_the_room_is_named() -> None:
     world = deployed(build(task("node", volumes=DATA), count=2, **ANYWHERE), agents=3)
     data, number = volume(world), lost(world, "db-0")
