@@ -201,3 +201,13 @@ def test_a_return_sees_the_offer_that_arrives_while_it_waits_for_a_slow_master()
     outcome = run(901172, faults, service="moves")
     assert not outcome.violations
     assert any("reply 200: app-0 starts on volume 0004" in line for line in outcome.trace)
+
+
+def test_a_volume_that_was_taken_over_and_deleted_has_a_way_out():
+    outcome = run(
+        900144, parsed("31.02:taken_over:8391,31.78:image_deleted:3560"), service="replicated"
+    )
+    assert not outcome.violations
+    told = "\n".join(outcome.trace)
+    assert "Its storage does not have the former volume 0003 of db-0" in told
+    assert "volumes restore 0003" not in told

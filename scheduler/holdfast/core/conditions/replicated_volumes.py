@@ -49,7 +49,11 @@ from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.records.sizes import size_request_for
 from holdfast.core.replicated.changes import SCHEDULED_PREFIX, spec_of_volume
-from holdfast.core.replicated.foreign_volumes import blocking_foreign_ids, describe_foreign_choice
+from holdfast.core.replicated.foreign_volumes import (
+    blocking_foreign_ids,
+    describe_foreign_choice,
+    take_back_advice,
+)
 from holdfast.core.replicated.hanging_writes import is_pool_full, write_hangs_since
 from holdfast.core.replicated.near_copy import Distance, describe_nearest_copy, distance
 from holdfast.core.replicated.runner import INSPECTION_TIMEOUT_SECONDS
@@ -413,20 +417,19 @@ def _of_foreign_volumes(view: View) -> Iterator[Condition]:
         reported_id = taken_over_ids[0] if taken_over_ids else foreign_ids[0]
         if volume_id != reported_id:
             continue
+        code = ConditionCode.VOLUME_FOREIGN
         if taken_over_ids:
+            if not image.usable:  # Nothing can be taken back, so the instance needs a remedy.
+                code = ConditionCode.VOLUME_MISSING
             other = f"another installation with this name (framework {owner.framework_id})"
-            text = (
-                f"{other} has taken volume {volume_id} of {name} over. `holdfast volumes restore"
-                f" {volume_id}` takes it back, and cuts that one off"
-            )
+            advice = take_back_advice(volume_id, image)
+            text = f"{other} has taken volume {volume_id} of {name} over. {advice}"
         else:
             options = describe_foreign_choice(view.replicas, name, owner.path)
             text = f"{name} does not start: {options}"
         subject = Subject(SubjectType.VOLUME, owner.path, name)
         since = _storage_usable_since(view, storage)
-        yield make_instance_condition(
-            view, ConditionCode.VOLUME_FOREIGN, subject, since, text, LIST_VOLUMES_COMMAND
-        )
+        yield make_instance_condition(view, code, subject, since, text, LIST_VOLUMES_COMMAND)
 
 
 def _needs_replicated_volume(view: View, name: str, path: str) -> bool:

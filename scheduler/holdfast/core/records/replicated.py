@@ -245,12 +245,16 @@ class Replicas:
     def with_missing_image(self, ids: Iterable[str]) -> list[str]:
         """Return those ids whose image was never created, or is known to be missing."""
         missing_ids = []
-        for volume in self._recorded(ids):
-            image = self.image_of(volume)
+        for volume_id in ids:
+            volume = self.volumes.get(volume_id)
+            if volume is None:  # Another installation may have taken it over.
+                _, image = self.unrecorded_images().get(volume_id, (None, None))
+            else:
+                image = self.image_of(volume)
             # An image without a size does not exist. A displaced one was renamed or exchanged.
             is_gone = image is not None and (image.size_mb is None or bool(image.displaced))
-            if is_gone or not volume.created:
-                missing_ids.append(volume.id)
+            if is_gone or (volume is not None and not volume.created):
+                missing_ids.append(volume_id)
         return missing_ids
 
     def with_refusing_storage(self, ids: Iterable[str]) -> list[str]:

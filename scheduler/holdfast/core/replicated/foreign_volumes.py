@@ -14,6 +14,8 @@ from holdfast.agent.ceph.rules.claim import Claim
 from holdfast.agent.ceph.rules.state import ImageState
 from holdfast.core.records.replicated import Replicas
 
+_IMAGE_IS_MISSING = "Its image is missing: look in `rbd trash list POOL`"
+
 
 def blocking_foreign_ids(replicas: Replicas, instance: str, path: str) -> list[str]:
     """Return the ids of the foreign volumes that block the instance, the latest data first.
@@ -85,12 +87,19 @@ def describe_foreign_choice(replicas: Replicas, instance: str, path: str) -> str
     return ". ".join(sentences)
 
 
+def take_back_advice(volume_id: str, image: ImageState) -> str:
+    """Return what an operator can do after another installation has taken the volume over."""
+    if not image.usable:
+        return f"{_IMAGE_IS_MISSING}. Only if the image is lost, use `holdfast restore`"
+    return f"`holdfast volumes restore {volume_id}` takes it back, and cuts that one off"
+
+
 def _restore_advice(volume_id: str, image: ImageState) -> str:
     """Return how an operator can continue with the volume's data, or why that is impossible."""
     if image.claim is None or not _is_complete(image.claim):
         return "It was never filled completely"
     if not image.usable:
-        return "Its image is missing: look in `rbd trash list POOL`"
+        return _IMAGE_IS_MISSING
     advice = (
         f"If that is gone for good, `holdfast volumes restore {volume_id}` continues with its data"
     )

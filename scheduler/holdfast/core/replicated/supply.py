@@ -38,7 +38,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import Replicas, ReplicatedVolume, VolumeRetirement
 from holdfast.core.replicated.encryption import wanted_encryption, with_requested_key
-from holdfast.core.replicated.foreign_volumes import describe_foreign_choice
+from holdfast.core.replicated.foreign_volumes import describe_foreign_choice, take_back_advice
 from holdfast.core.replicated.guardrails import volume_creation_breach
 from holdfast.core.replicated.hanging_writes import is_pool_full
 from holdfast.core.replicated.lost_restores import (
@@ -189,7 +189,7 @@ def _describe_missing_record(replicas: Replicas, volume_id: str) -> str:
         return _WITHOUT_RECORD.format(volume_id)
     return (
         f"framework {image.claim.owner.framework_id} has taken its volume {volume_id} over."
-        f" `holdfast volumes restore {volume_id}` takes it back"
+        f" {take_back_advice(volume_id, image)}"
     )
 
 
