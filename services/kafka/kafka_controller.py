@@ -59,7 +59,7 @@ def create() -> None:
 
 
 def replace() -> None:
-    if not instance.peers() and kraft.mode() != kraft.UNDO:
+    if not instance.peers():
         instance.fail(
             "no other controller has the metadata of the cluster. Nothing was started. Return to"
             " the former volume with `holdfast volumes restore`, or begin a new service from a"
@@ -69,7 +69,7 @@ def replace() -> None:
 
 
 def prepare(begins: bool) -> None:
-    if kraft.IDENTITY.exists() or kraft.mode() == kraft.UNDO:
+    if kraft.IDENTITY.exists():
         return
     kraft.require_release()
     if kraft.mode() == kraft.COPY:
@@ -87,9 +87,6 @@ def prepare(begins: bool) -> None:
 
 def run() -> None:
     """Become the controller. A child process asks for its vote, and ends."""
-    if kraft.mode() == kraft.UNDO:
-        instance.say("the migration is undone, so no controller is started")
-        kafka_release.become(["sleep", "infinity"])
     kraft.require_release()
     if not kraft.IDENTITY.exists():
         instance.fail(
@@ -132,8 +129,6 @@ def join() -> str:
 
 
 def ready() -> None:
-    if kraft.mode() == kraft.UNDO:
-        return
     kraft.ask(instance.HOST, "DescribeCluster", 5, type=kraft.OF_CONTROLLERS)
     why = unready(kraft.quorum(known_hosts(), 4), kraft.directory())
     if why:

@@ -422,13 +422,13 @@ pods:
     allow-decommission: true
     min-serving-copies: majority
     lost-majority: begin a new service from a backup. See 'Lost majority' in the README of kafka
-    hooks:
-      create: {cmd: exec python3 kafka_controller.py create, timeout: 300}
-      replace: {cmd: exec python3 kafka_controller.py replace, timeout: 300}
     # A broker that loses the leader asks only at the addresses that it was started with.
     after-replace:
       - {restart: kafka}
     {{^KAFKA_MODE=migration-undo}}
+    hooks:
+      create: {cmd: exec python3 kafka_controller.py create, timeout: 300}
+      replace: {cmd: exec python3 kafka_controller.py replace, timeout: 300}
     disruption-check:
       url: 'http://${PEER_IP}:${PEER_PORT_CONTROLLER_METRICS}/may-stop?mode={{KAFKA_MODE}}'
     {{/KAFKA_MODE=migration-undo}}
@@ -446,7 +446,6 @@ pods:
     tasks:
       server:
         goal: RUNNING
-        cmd: exec python3 kafka_controller.py run
         cpus: {{CONTROLLER_CPUS}}
         memory: {{CONTROLLER_MEM}}
         kill-grace-period: 30
@@ -485,15 +484,21 @@ pods:
         ports:
           controller: {port: {{CONTROLLER_PORT}}, env-key: CONTROLLER_PORT}
         transport-encryption: *stores
+        {{#KAFKA_MODE=migration-undo}}
+        # It gets no files, so that the way back is small enough to store wherever the way in was.
+        cmd: echo "the migration is undone, so no controller is started"; exec sleep infinity
+        {{/KAFKA_MODE=migration-undo}}
+        {{^KAFKA_MODE=migration-undo}}
+        cmd: exec python3 kafka_controller.py run
         configs:
-          <<: &of-controller
-            <<: *of-migration
-            alerts: *alerts
-            controller: {template: kafka_controller.py, dest: kafka_controller.py, render: false}
+          <<: *of-migration
+          alerts: *alerts
+          controller: {template: kafka_controller.py, dest: kafka_controller.py, render: false}
           server: {template: controller.properties, dest: controller.properties}
           log4j: *log4j
           log4j2: *log4j2
         readiness-check: {cmd: exec python3 kafka_controller.py ready, interval: 2, delay: 0, timeout: 20}
+        {{/KAFKA_MODE=migration-undo}}
       watch:
         goal: RUNNING
         essential: false
@@ -506,7 +511,10 @@ pods:
           CONTROLLER_PORT: {{CONTROLLER_PORT}}
         ports:
           controller-metrics: {port: {{CONTROLLER_METRICS_PORT}}, env-key: WATCH_PORT, advertise: true}
-        configs: *of-controller
+        configs:
+          <<: *of-migration
+          alerts: *alerts
+          controller: {template: kafka_controller.py, dest: kafka_controller.py, render: false}
         readiness-check: {cmd: test ! -e warnings || cat warnings, interval: 5, delay: 0, timeout: 15}
       leave:
         goal: FINISH

@@ -1,6 +1,7 @@
 """The mode and the release of new and existing services of services/kafka, and their changes."""
 
 import itertools
+import json
 from functools import cache
 
 import pytest
@@ -109,6 +110,12 @@ def test_the_release_changes_only_after_the_migration():
 def test_the_definition_has_room_for_a_declared_file(mode, size, tmp_path):
     (tmp_path / "kafka.ini").write_text("#" * size)
     assert updated(in_mode(mode), DECLARED_FILE=str(tmp_path / "kafka.ini"), **BACKED_UP)
+
+
+def test_the_way_back_from_a_migration_can_be_stored_if_its_first_stage_can():
+    """The operator's own variables count once for each task, and the way back has one more."""
+    size = {mode: len(json.dumps(with_all_keys(in_mode(mode)))) for mode in (COPY, UNDO)}
+    assert size[UNDO] + 10_000 < size[COPY]
 
 
 @pytest.mark.parametrize("enforce", ["false", "true"])
