@@ -211,3 +211,9 @@ def test_a_volume_that_was_taken_over_and_deleted_has_a_way_out():
     told = "\n".join(outcome.trace)
     assert "Its storage does not have the former volume 0003 of db-0" in told
     assert "volumes restore 0003" not in told
+
+
+def test_a_swapped_folder_that_the_stop_for_a_backup_reveals_is_repaired():
+    outcome = run(900102, parsed("273.44:swap_for_empty:419"), service="mixed")
+    assert not outcome.violations
+    assert any("backup-data is TASK_FAILED (volume data has no stamp" in x for x in outcome.trace)

@@ -301,7 +301,12 @@ class Backups(Part):
         self.site.defects.clear()
         # A host was still in maintenance, a call that began in a fault hung, or a restore began.
         was_late = self.calm_since > since or any(job.troubled for job in earlier)
-        if not done and again and (was_late or self._restore_since(since)):
+        if not done and any(pod.wrong_volumes for pod in self.pods.values()):
+            # A folder was swapped under a running server, which shows only at its next start.
+            self.world._become_whole()
+            if not self.judge.violations and not self.world.gives_up:
+                self._back_up_all(again)
+        elif not done and again and (was_late or self._restore_since(since)):
             self.world._become_whole()
             self._back_up_all(again=False)
         elif not done:
