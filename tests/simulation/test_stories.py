@@ -6,6 +6,7 @@ import pytest
 
 from holdfast.core.offers import evaluator
 from holdfast.core.offers.near_replicas import NearReplicaSearch
+from holdfast.core.plans import jobs
 from holdfast.core.tasks.echo import Echo
 from holdfast.core.volumes.from_agent import LocalVolumeKeeper
 from tests.simulation.disruption_judge import Coordinator
@@ -217,3 +218,23 @@ def test_a_swapped_folder_that_the_stop_for_a_backup_reveals_is_repaired():
     outcome = run(900102, parsed("273.44:swap_for_empty:419"), service="mixed")
     assert not outcome.violations
     assert any("backup-data is TASK_FAILED (volume data has no stamp" in x for x in outcome.trace)
+
+
+def bad_update_of_the_first_of_two_tasks():
+    return run(900039, parsed("40:update_badly:965"), service="basic")
+
+
+def test_recovery_does_not_take_a_failing_task_back_to_its_former_definition():
+    outcome = bad_update_of_the_first_of_two_tasks()
+    assert not outcome.violations
+    before_rollback, is_advised, _ = "\n".join(outcome.trace).partition(
+        "$ holdfast update rollback"
+    )
+    assert is_advised
+    assert "the update continues" not in before_rollback
+
+
+def test_an_update_that_recovery_keeps_undoing_is_found(monkeypatch):
+    monkeypatch.setattr(jobs, "_has_updated_task", lambda *_: False)
+    (found, *_) = bad_update_of_the_first_of_two_tasks().violations
+    assert found.startswith("LIVENESS")

@@ -210,10 +210,11 @@ def _make_job(
     step: Step,
 ) -> PlanJob:
     """Return the job for one step of a plan."""
-    # An instance keeps its definition until the deploy plan reaches it. The other three cases are
+    # An instance keeps its definition until the deploy plan reaches it. The last three cases are
     # instances for which the deploy plan cannot do that, so they get the target from this job.
     gets_target = (
         plan_name == DEPLOY
+        or (plan_name == RECOVERY and _has_updated_task(ledger, pod, step))
         or is_being_filled
         or _is_never_deployed(ledger, pod_type, index, plan_name)
         or (plan_name == RECOVERY and _may_replace_lost_definition(ledger, pod))
@@ -245,6 +246,19 @@ def _make_job(
     is_recovery = plan_name in (RECOVERY, DECOMMISSION)
     work = PlanWork(spec, step.tasks, aim, is_recovery, restart_cause)
     return PlanJob(index, config_id, work, parameters, plan_name == DECOMMISSION, is_being_filled)
+
+
+def _has_updated_task(ledger: Ledger, pod: Pod | None, step: Step) -> bool:
+    """Return whether a task of the step was last launched with the target.
+
+    Other tasks of the instance may still run the former definition, if the update has several
+    steps. Recovery must not take the failed task back to that. It would work there, and the update
+    would stop it and try again without end.
+    """
+    if pod is None:
+        return False
+    is_target = ledger.comparison_with_target(pod.type)
+    return any(task.name in step.tasks and is_target(task.config_id) for task in pod.tasks)
 
 
 def _is_never_deployed(ledger: Ledger, pod_type: str, index: int, plan_name: str) -> bool:
