@@ -123,7 +123,7 @@ def _missing_image_or_claim_condition(view: View, volume: ReplicatedVolume, why:
     """Return the condition of a volume without its image, or without a readable claim."""
     image = view.replicas.image_of(volume)
     # An image is displaced if it was renamed or trashed, or if another image has taken its name.
-    is_image_gone = image is None or image.size_mb is None or bool(image.displaced)
+    is_image_gone = image is None or image.is_missing
     code = ConditionCode.VOLUME_MISSING if is_image_gone else ConditionCode.CLAIM_DAMAGED
     subject = replicated_volume_subject(volume)
     since = view.replicas.storages[volume.storage].unusable_since.get(volume.id)
@@ -419,7 +419,7 @@ def _of_foreign_volumes(view: View) -> Iterator[Condition]:
             continue
         code = ConditionCode.VOLUME_FOREIGN
         if taken_over_ids:
-            if not image.usable:  # Nothing can be taken back, so the instance needs a remedy.
+            if image.is_missing:  # Nothing can be taken back, so the instance needs a remedy.
                 code = ConditionCode.VOLUME_MISSING
             other = f"another installation with this name (framework {owner.framework_id})"
             advice = take_back_advice(volume_id, image)

@@ -251,8 +251,7 @@ class Replicas:
                 _, image = self.unrecorded_images().get(volume_id, (None, None))
             else:
                 image = self.image_of(volume)
-            # An image without a size does not exist. A displaced one was renamed or exchanged.
-            is_gone = image is not None and (image.size_mb is None or bool(image.displaced))
+            is_gone = image is not None and image.is_missing
             if is_gone or (volume is not None and not volume.created):
                 missing_ids.append(volume_id)
         return missing_ids

@@ -89,7 +89,7 @@ def describe_foreign_choice(replicas: Replicas, instance: str, path: str) -> str
 
 def take_back_advice(volume_id: str, image: ImageState) -> str:
     """Return what an operator can do after another installation has taken the volume over."""
-    if not image.usable:
+    if image.is_missing:
         return f"{_IMAGE_IS_MISSING}. Only if the image is lost, use `holdfast restore`"
     return f"`holdfast volumes restore {volume_id}` takes it back, and cuts that one off"
 

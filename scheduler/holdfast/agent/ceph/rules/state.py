@@ -93,10 +93,14 @@ class ImageState:
     flaw: str = ""
 
     @property
+    def is_missing(self) -> bool:
+        """Whether the volume's image does not exist, or was renamed or exchanged."""
+        return self.size_mb is None or bool(self.displaced)
+
+    @property
     def usable(self) -> bool:
         claim = self.claim
-        is_there = self.size_mb is not None and not self.displaced
-        return is_there and bool(claim and claim.complete and not claim.removed)
+        return not self.is_missing and bool(claim and claim.complete and not claim.removed)
 
 
 @dataclass(frozen=True)
