@@ -27,6 +27,12 @@ stored fingerprint is any of them. An empty tuple means "unknown now"."""
 DATA_INPUT = "an instance or its data"
 """The name of the input that stands for the volumes. It is stored, and appears in messages."""
 
+_NOT_STORED = ""
+"""The fingerprint of an input that the record does not name."""
+
+_LEAVING = "leaving"
+"""The fingerprint of an instance that awaits its decommission."""
+
 _FIRST_RUN = "it has not run yet"
 """The reason for the first run of a plan."""
 
@@ -93,6 +99,23 @@ def volumes_fingerprint(ledger: Ledger) -> tuple[str, ...]:
     return (_digest(sorted(parts)),)
 
 
+def instance_fingerprints(ledger: Ledger, plan: PlanSpec) -> Fingerprints:
+    """Return for each instance of the plan's pods whether it is leaving.
+
+    Runs skip an instance that awaits its decommission. If its scale-in is called off, it keeps its
+    volumes, but may lack the work of those runs. So it is a change when an instance stays after
+    all, and no change when it begins to leave.
+    """
+    counts = {pod.type: pod.count for pod, _ in _watched_tasks(ledger.service, plan)}
+    fingerprints = {}
+    for name, pod in ledger.pods.items():
+        if pod.type in counts:
+            is_leaving = pod.index >= counts[pod.type]
+            valid = (_NOT_STORED, _LEAVING) if is_leaving else (_NOT_STORED,)
+            fingerprints[f"instance {name}"] = valid
+    return fingerprints
+
+
 def due_after_update(record: TriggerRecord) -> TriggerRecord:
     """Return the record changed so that the plan runs again when the current update is complete.
 
@@ -121,9 +144,10 @@ def with_fingerprints(
     for name, fingerprints in current.items():
         if not fingerprints:
             continue  # The value is unknown now, so the stored fingerprint stays.
-        if to_store.get(name) not in fingerprints:
+        if to_store.pop(name, _NOT_STORED) not in fingerprints:
             changed.append(name)
-        to_store[name] = fingerprints[-1]
+        if fingerprints[-1] != _NOT_STORED:
+            to_store[name] = fingerprints[-1]
     if not changed:
         return replace(record, inputs=to_store), []
 

@@ -255,6 +255,7 @@ class _TriggeredPlan:
             for path in self._secret_paths:
                 fingerprints[f"secret {path}"] = secret_fingerprints.get(path, ())
             fingerprints[changes.DATA_INPUT] = data_fingerprint
+            fingerprints |= changes.instance_fingerprints(ledger, self._spec)
         record, changed = changes.with_fingerprints(record, fingerprints, now)
         # The first call waits too, because the state of new secrets arrives only in the next step.
         if changed or self._last_observed is None:

@@ -59,13 +59,15 @@ class TriggerJudge(Judge):
 
     def stored(self, writes):
         before, was_calm = dict(self.plans.pods), self._deployed == self._target_id
-        wanted, count = self._wanted() if self._target_id else [], self._count
+        wanted, count = self._wanted(), self._count
         left_users_alone = self._leaves_users_alone()  # an update can follow a launch in one commit
         super().stored(writes)
+        always_wanted = wanted
         for path, data in writes:
             # Its definition was the target, even if a second update follows in this commit.
             if path.startswith("revisions/") and data is not None:
                 self._note_users(data["config"])
+                always_wanted = always_wanted[: self._editions(data["config"])["count"]]
         for path, data in writes:
             self._look_for_secrets(path, data)
             if path == "target" and data is not None:
@@ -76,9 +78,11 @@ class TriggerJudge(Judge):
                 self._note_shrink(TRIGGER_RECORD_CODEC.from_json(data).counts.get("db"))
         self._note_brief_growth(wanted, count)
         self._note_instances()
+        if any(name in before and name not in always_wanted for name in self._wanted()):
+            self.reasons["users"] = self._clock.now  # an instance stays after all
         for path, data in writes:
             if path.startswith(TRIGGERS_FOLDER) and data is not None:
-                self._of_plan(TRIGGER_RECORD_CODEC.from_json(data), wanted)
+                self._of_plan(TRIGGER_RECORD_CODEC.from_json(data), always_wanted)
         for path, data in writes:
             if path.startswith("pods/") and data is not None:
                 pod = self.plans.pods[path.removeprefix("pods/")]
@@ -190,7 +194,8 @@ class TriggerJudge(Judge):
                 self.violate("APART", f"{pod.name} cleans up while {name} hands its data over")
 
     def _wanted(self):
-        return [f"db-{n}" for n in range(self._editions(self._target_id)["count"])]
+        count = self._editions(self._target_id)["count"] if self._target_id else 0
+        return [f"db-{n}" for n in range(count)]
 
     def _of_launches(self, pod, was_calm, left_users_alone):
         for task in pod.tasks:
@@ -225,7 +230,7 @@ class TriggerJudge(Judge):
         return fails or any(task and not task.running and not task.stop_cause for task in servers)
 
     def _of_plan(self, record, wanted):
-        """`wanted` are the instances before this commit, which may also change the count."""
+        """`wanted` are the instances that svc.yml has asked for all through this commit."""
         name, run, now = record.plan, record.run, self._clock.now
         former, self._triggers[name] = self._triggers.get(name), record
         last = former and former.run

@@ -75,6 +75,10 @@ def overlooks_an_empty_volume(patch):
     patch.setattr(changes, "volumes_fingerprint", lambda ledger: ("the same",))
 
 
+def overlooks_an_instance_that_stays(patch):
+    patch.setattr(changes, "instance_fingerprints", lambda ledger, plan: {})
+
+
 def waits_for_a_task_that_hangs(patch):
     patch.setattr(runner._TriggeredPlan, "_stop_overdue_tasks", lambda *_: None)
 
@@ -133,6 +137,7 @@ PLANTED = [
     (misses_a_change_in_mid_run, "OWED", "80:secret_changes:0,100:secret_changes:1"),
     (trusts_the_secret_of_its_predecessor, "OWED", "80:kill:0,80.1:secret_changes:0"),
     (overlooks_an_empty_volume, "OWED", "80:insist:1"),
+    (overlooks_an_instance_that_stays, "OWED", f"80:secret_changes:0,104:{SHRINK},107:{GROW}"),
     (waits_for_a_task_that_hangs, "LIVENESS", "80:hangs:0,81:secret_changes:0"),
     (counts_skipped_steps_as_proof, "PROVEN", "80:start_by_hand:0,81:skip_steps:0"),
     (goes_on_during_an_update, "CALM", f"80:secret_changes:0,85:{OTHER_BOTH}"),

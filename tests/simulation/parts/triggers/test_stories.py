@@ -84,6 +84,13 @@ def test_a_count_that_shrinks_and_grows_in_one_commit_is_followed_by_a_cleanup(m
     assert trace.index("task leave is TASK_FINISHED") < trace.index("plan cleanup starts")
 
 
+def test_users_run_again_for_an_instance_that_leaves_and_stays_in_one_commit():
+    faults = "70.00:triggered/scale:6965,70.00:triggered/update:2232"
+    outcome = run(900628, parsed(faults), service="mixed")
+    assert not outcome.violations, report(outcome)
+    assert "run 2: instance db-1 may have changed" in "\n".join(outcome.trace)
+
+
 def test_a_growth_that_is_undone_in_the_commit_that_deploys_it_may_start_a_cleanup():
     world = briefly(500267, "40.48:update:5990,45.34:update:4361", 30.0, "triggers")
     assert not world.judge.violations
