@@ -368,12 +368,20 @@ class DrillJudge:
         elif fault is Fault.FAIL_OVER_SCHEDULER:
             happened = len(self._world.schedulers) > truth.schedulers
         elif truth.began is None and fault is not Fault.WATCH:  # its tasks may have died anyway
-            tasks = (self._world._task(id_) for place in run.targets for id_ in place.task_ids)
+            targets = run.targets
+            if fault is Fault.FAIL_OVER_VOLUME:  # a frozen host keeps the former task, fenced
+                targets = [each for each in targets if not _runs_elsewhere(truth.service, each)]
+            tasks = (self._world._task(id_) for place in targets for id_ in place.task_ids)
             happened = bool(run.targets) and not any(task and task.alive for task in tasks)
         else:
             happened = True
         if not happened:
             self._violate("PROVEN", truth, "has passed, and its fault has not happened")
+
+
+def _runs_elsewhere(service, target) -> bool:
+    places = Machines(service).running().get(target.instance, ())
+    return any(agent.hostname != target.host for agent, _ in places)
 
 
 def _is_crowded(service, run: DrillRun) -> bool:

@@ -292,3 +292,12 @@ def test_the_fault_of_a_drill_delays_the_stop_for_a_backup_or_a_move(order, end)
     trace = " ".join(world.trace).partition("run_long-freeze")[2].partition("all faults end")[0]
     steps = [f"fault {order}", "freeze ends", "stopping server", end]
     assert re.findall("|".join(steps), trace) == steps
+
+
+@pytest.mark.slow
+def test_a_failover_from_a_frozen_host_passes_while_the_former_task_exists():
+    world = briefly(900743, "75.55:on/frozen:360,78.48:run_fail-over-volume:4640", 30.0, "mixed")
+    (truth,) = world.drills.site.judge.runs.values()
+    assert (truth.run.result, world.judge.violations) == ("passed", [])
+    after = "\n".join(world.trace).partition("the drill has passed")[2]
+    assert "KILL sim__db-0-server__0086 on host-1" in after
