@@ -219,3 +219,14 @@ class _SocketReportingAdapter(HTTPAdapter):
             ConnectionCls = TlsConnection
 
         self.poolmanager.pool_classes_by_scheme = {"http": PlainPool, "https": TlsPool}
+
+    def close(self) -> None:
+        """Close the connection pools, too.
+
+        urllib3 closes a pool only when nothing refers to it, and keeps its connections until then.
+        These connections refer to their stream, and through it to the pool, so that never happens.
+        """
+        pools = self.poolmanager.pools
+        for key in pools.keys():  # noqa: SIM118 - urllib3's container cannot be iterated
+            pools[key].close()
+        super().close()

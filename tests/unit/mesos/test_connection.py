@@ -1,7 +1,9 @@
 """The subscription and the calls against a scripted master: what real networks and masters do."""
 
+import gc
 import threading
 import time
+import weakref
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -11,9 +13,10 @@ from holdfast.mesos import calls
 from holdfast.mesos.access import Access
 from holdfast.mesos.backoff import Backoff
 from holdfast.mesos.channel import CallOutcome
-from holdfast.mesos.connection import SchedulerConnection
+from holdfast.mesos.connection import SCHEDULER_PATH, SchedulerConnection
 from holdfast.mesos.leader import MasterAddressError
 from holdfast.mesos.messages import MasterInfo, OperationStatus, TaskState, TaskStatus
+from holdfast.mesos.stream import EventStream
 from tests.unit.mesos.fake_master import Exchange, FakeMaster
 from tests.unit.mesos.recorder import Recorder, until
 
@@ -190,6 +193,22 @@ class TestSubscribing:
         assert f"HTTP {status}: for this reason" in heard.of("waiting")[0]
         master.subscribe = master.keep_subscribed
         until(lambda: connection.connected)
+
+    @pytest.mark.parametrize("status", [200, 307, 503])
+    def test_an_attempt_leaves_no_socket_and_no_memory_behind(
+        self, master: FakeMaster, status: int
+    ) -> None:
+        if status != 200:
+            master.subscribe = lambda exchange: exchange.answer(status, b"not now")
+        stream = EventStream(Access())
+        answer = stream.open(master.url + SCHEDULER_PATH, calls.subscribe(INFO, None), 5)
+        assert answer.status == status
+        opened, remains = stream._socket, weakref.ref(stream)
+        stream.close()
+        assert opened.fileno() == -1
+        del stream
+        gc.collect()
+        assert remains() is None
 
     def test_a_refusal_whose_text_never_comes(
         self, master: FakeMaster, heard: Recorder, connect: Connect
