@@ -238,3 +238,12 @@ def test_an_update_that_recovery_keeps_undoing_is_found(monkeypatch):
     monkeypatch.setattr(jobs, "_has_updated_task", lambda *_: False)
     (found, *_) = bad_update_of_the_first_of_two_tasks().violations
     assert found.startswith("LIVENESS")
+
+
+def test_the_advice_brings_a_correction_to_an_instance_that_is_leaving():
+    outcome = run(901217, parsed("60.57:update_badly:5638,157.96:update:6777"), service="basic")
+    assert not outcome.violations
+    trace = "\n".join(outcome.trace)
+    assert "outside: correct_leaving_instance" in outcome.seen
+    assert "node-3: task drain is TASK_FINISHED" in trace
+    assert "force-complete" not in "\n".join(x for x in outcome.trace if "operator: " in x)

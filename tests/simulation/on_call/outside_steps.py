@@ -6,10 +6,12 @@ end list all steps. A way out that is in neither is reported, because nobody cou
 """
 
 import re
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from tests.simulation.on_call.screen import Advice
 from tests.simulation.parts.leaders import removed_leader
+from tests.simulation.services import renewed
 
 if TYPE_CHECKING:
     from tests.simulation.world import World
@@ -102,12 +104,34 @@ class OutsideSteps:
             if self._cluster.stamps is not None:
                 self._cluster.stamps.fix_by_hand()
             return self._is_patient(found[0])
+        if "is to be removed" in self._subject and world.will_crash(pod):
+            return False  # The next way out says how a correction reaches it.
         revision = world.newest.view.revisions[-1]
         has_just_rolled_back = revision.cause.startswith("rollback") and self._is_patient(
             f"revision {revision.number}"
         )
         # After a rollback, a person first watches what still fails, and only then updates again.
         return has_just_rolled_back or not world.will_crash(pod) or world.fix_the_version()
+
+    def correct_leaving_instance(self, found: re.Match) -> bool:
+        """Take the instance back with a corrected version, and remove it again afterwards."""
+        world, pod_type, count = self._world, found["type"], int(found["count"])
+        if world.has_damaged_data(world.newest.view.pods[f"{pod_type}-{count - 1}"]):
+            return False
+        lower = world.target.pod(pod_type).count
+        corrected = renewed(world.target, world._updates + 1)
+        world.define(_with_count(corrected, pod_type, count))
+
+        def lower_again() -> None:
+            view = world.newest.view
+            is_raised = view.service.pod(pod_type).count == count
+            if is_raised and view.deployed_config_id == view.target_id:
+                world.define(_with_count(world.target, pod_type, lower))
+            else:
+                world.clock.after(5.0, lower_again)
+
+        world.clock.after(5.0, lower_again)
+        return True
 
     def correct_definition(self, found: re.Match) -> bool:
         return self._world.fix_the_version()
@@ -195,6 +219,11 @@ class OutsideSteps:
         return advice.command.replace("INSTANCE", leader.pod)
 
 
+def _with_count(service, pod_type: str, count: int):
+    pods = (replace(pod, count=count) if pod.type == pod_type else pod for pod in service.pods)
+    return replace(service, pods=tuple(pods))
+
+
 _STEPS = {
     r"If they were not, it is a half copy: type `(?P<command>.+)`": OutsideSteps.destroy_half_copy,
     r"Bring (?P<host>\S+) back, and \S+": OutsideSteps.bring_machine_back,
@@ -202,6 +231,7 @@ _STEPS = {
     r"Repair its storage": OutsideSteps.wait,  # That was done when the faults ended.
     r"Wait if `holdfast .*logs \S+` shows": OutsideSteps.wait_for_a_while,
     r"Fix the cause that `holdfast .*logs (?P<pod>\S+) ": OutsideSteps.fix_logged_cause,
+    r"raise `count` of (?P<type>\S+) to (?P<count>\d+)": OutsideSteps.correct_leaving_instance,
     r"Correct the definition or setting": OutsideSteps.correct_definition,
     r"Put the right disk or directory back on (?P<host>\S+), .*`(?P<restart>.* (?P<pod>\S+))`": (
         OutsideSteps.put_directory_back

@@ -260,6 +260,12 @@ def _for_stuck_removal(view: View, pod: Pod) -> Iterator[Remedy]:
         yield Remedy(RemedyKind.RESUME, "Resume it", ("pod", "resume", pod.name))
     elif not _is_agent_marked_gone(pod):
         yield from _for_failing_task(view, pod)
+        text = (
+            "No update reaches an instance that is leaving. If the cause is in its definition,"
+            f" correct that and raise `count` of {pod.type} to {pod.index + 1}. Lower it again when"
+            " that update is complete"
+        )
+        yield Remedy(RemedyKind.BY_HAND, text)
 
 
 def is_agent_unreachable(view: View, pod: Pod) -> bool:
