@@ -22,8 +22,9 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.records.reservations import Reservation
-from holdfast.core.records.task_records import NEVER_STARTED_STATES
+from holdfast.core.records.task_records import NEVER_STARTED_STATES, Task
 from holdfast.core.replicated.near_copy import ceph_host_of, ceph_zone_of
+from holdfast.core.tasks.status import ended_by_agent
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import PodSpec
 from holdfast_executor.contract.encryption import disk_path
@@ -116,22 +117,20 @@ def prepare_volume_mounts(
 def _may_executor_be_ending(pod: Pod, placement: Placement) -> bool:
     """Return whether the instance's last executor on the same reservation may still be ending.
 
-    Mesos offers the resources of the tasks before their executor has ended. The executor's own
-    share is missing from such an offer, so the placement reserves that share again.
-
-    After FINISHED or KILLED tasks an unmount is always expected. After FAILED tasks it is expected
-    only if the placement reserves something again (`placement.reserve`), which shows that the
-    executor still lives. Tasks also fail when their machine reboots, and no unmount follows that.
+    Mesos offers the resources of the tasks before their executor has ended. So an unmount is
+    expected, unless the agent has reported a failure in place of the executor. It does that when
+    the container is gone, as after a reboot.
     """
     reservation = pod.reservation
     if reservation is None or reservation.resource_id != placement.reservation.resource_id:
         return False
-    if not pod.tasks:
-        return False
-    states_before_unmount = [TaskState.FINISHED, TaskState.KILLED]
-    if placement.reserve:
-        states_before_unmount.append(TaskState.FAILED)
-    return all(task.state in states_before_unmount for task in pod.tasks)
+    return bool(pod.tasks) and all(map(_has_ended_before_unmount, pod.tasks))
+
+
+def _has_ended_before_unmount(task: Task) -> bool:
+    if task.state is TaskState.FAILED:
+        return not ended_by_agent(task)
+    return task.state in (TaskState.FINISHED, TaskState.KILLED)
 
 
 def _is_being_unmounted_elsewhere(ledger: Ledger, pod: Pod, volume_id: str) -> bool:

@@ -28,4 +28,5 @@ MENDED = {
     407049: "a full pool stops answering",
     408516: "an agent mounts a volume while it is cut off from the master",
     409900: "a foreign volume is taken over whose epoch is by chance that of a forgotten one",
+    901436: "a task crashes, and the offer has the surplus share of an earlier executor",
 }

@@ -7,10 +7,11 @@ import pytest
 from holdfast.core.conditions.codes import ConditionCode
 from tests.sampling import sample
 from tests.simulation.agent import REGION
+from tests.simulation.faults import parsed
 from tests.simulation.parts.replicated.condition_judge import StorageConditionJudge
 from tests.simulation.parts.replicated.driver import Moment
 from tests.simulation.parts.replicated.stories import POWER_LOST, story
-from tests.simulation.run import report, scenario_of
+from tests.simulation.run import report, run, scenario_of
 from tests.simulation.world import quiet
 
 
@@ -205,3 +206,16 @@ def test_the_snapshots_from_before_a_damage_are_kept_and_recommended(monkeypatch
     assert max(scheduled) < 200 < times(outcome, "name='manual-")[0]
     assert texts
     assert all("@auto-20231114-221600`" in text for text in texts)
+
+
+@pytest.mark.slow
+def test_a_volume_is_unmounted_after_a_crash_although_the_instance_shrinks():
+    faults = "110.58:grow:1117,138.74:update:9528,159.45:mounted/wears_out:3595"
+    outcome = run(
+        901436, parsed(f"{faults},176.73:launched/attach_stalls:1865"), None, "replicated"
+    )
+    assert not outcome.violations, report(outcome)
+    assert (
+        times(outcome, "Rollback to revision 1")[0]
+        < times(outcome, "db-1: task node is TASK_FAILED")[1]
+    )
