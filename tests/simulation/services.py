@@ -389,6 +389,11 @@ def with_version(service: ServiceSpec, version: object) -> ServiceSpec:
 MIN_READY_SECONDS = 15
 
 
+def with_count(service: ServiceSpec, pod_type: str, count: int) -> ServiceSpec:
+    pods = (replace(pod, count=count) if pod.type == pod_type else pod for pod in service.pods)
+    return replace(service, pods=tuple(pods))
+
+
 def crashing(service: ServiceSpec, seconds: int) -> ServiceSpec:
     """The service with a version that crashes so many seconds after it was ready.
 

@@ -7,7 +7,6 @@ The result imitates dcos-commons, and is not exactly the message that was sent. 
 Holdfast has its shell command in `data`, for Holdfast's executor. Here the task has a `command`.
 """
 
-import json
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
@@ -127,8 +126,7 @@ def task_status(pod: Pod, task: Task) -> Json:
     }
     if pod.reservation:
         status["agent_id"] = {"value": pod.reservation.agent_id}
-    # `last_status` has the other fields of the task's last status update, as JSON text.
-    status.update(json.loads(task.last_status or "{}"))
+    status.update(task.status_details)
     return status
 
 

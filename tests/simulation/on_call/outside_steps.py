@@ -6,12 +6,11 @@ end list all steps. A way out that is in neither is reported, because nobody cou
 """
 
 import re
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from tests.simulation.on_call.screen import Advice
 from tests.simulation.parts.leaders import removed_leader
-from tests.simulation.services import renewed
+from tests.simulation.services import renewed, with_count
 
 if TYPE_CHECKING:
     from tests.simulation.world import World
@@ -120,13 +119,13 @@ class OutsideSteps:
             return False
         lower = world.target.pod(pod_type).count
         corrected = renewed(world.target, world._updates + 1)
-        world.define(_with_count(corrected, pod_type, count))
+        world.define(with_count(corrected, pod_type, count))
 
         def lower_again() -> None:
             view = world.newest.view
             is_raised = view.service.pod(pod_type).count == count
             if is_raised and view.deployed_config_id == view.target_id:
-                world.define(_with_count(world.target, pod_type, lower))
+                world.define(with_count(world.target, pod_type, lower))
             else:
                 world.clock.after(5.0, lower_again)
 
@@ -217,11 +216,6 @@ class OutsideSteps:
         if leader is None or not removed_leader.missing(world):
             return None
         return advice.command.replace("INSTANCE", leader.pod)
-
-
-def _with_count(service, pod_type: str, count: int):
-    pods = (replace(pod, count=count) if pod.type == pod_type else pod for pod in service.pods)
-    return replace(service, pods=tuple(pods))
 
 
 _STEPS = {

@@ -10,8 +10,10 @@ is a volume of a Docker or CSI driver, for which Mesos does not prevent a second
 Times are in seconds since the epoch.
 """
 
+import json
 from dataclasses import dataclass
 from enum import StrEnum
+from typing import Any
 
 from holdfast.core.records.causes import NO_MESSAGE, Cause
 from holdfast.core.records.failures import LastFailure
@@ -117,6 +119,12 @@ class Task:
     mount_state: MountState | None = None
     """The state of the container. For a task that has ended, None means that nothing remains to
     wait for."""
+
+    @property
+    def status_details(self) -> dict[str, Any]:
+        """The fields of `last_status`, such as `source` and `reason`. It may have none."""
+        details: dict[str, Any] = json.loads(self.last_status or "{}")
+        return details
 
     @property
     def unmounting(self) -> bool:

@@ -10,7 +10,6 @@ The exit codes are the members of `FailureCode`, an enum that the backup program
 The module also warns about a backup that has died before it could run its clean-up command `after`.
 """
 
-import json
 import re
 from typing import NamedTuple
 
@@ -129,6 +128,5 @@ def _died_with_executor(task: Task) -> bool:
     failure = task.last_failure
     if failure is not None and failure.at == task.since and failure.kind in _FAILURES_BEFORE_START:
         return False
-    # `last_status` is the final status update as JSON. Its `source` says who has sent it.
-    source = json.loads(task.last_status or "{}").get("source", FROM_EXECUTOR)
+    source = task.status_details.get("source", FROM_EXECUTOR)
     return task.state in _GONE_STATES or source != FROM_EXECUTOR

@@ -333,7 +333,7 @@ def _as_json(status: TaskStatus) -> str:
 
 def ended_by_agent(task: Task) -> bool:
     """Return whether the agent has reported the end of the task, and not the executor."""
-    return task.dead and json.loads(task.last_status or "{}").get("source") == "SOURCE_AGENT"
+    return task.dead and task.status_details.get("source") == "SOURCE_AGENT"
 
 
 def lacks_exit_message(task: Task) -> bool:
@@ -344,8 +344,7 @@ def lacks_exit_message(task: Task) -> bool:
     """
     if task.state not in (TaskState.FINISHED, TaskState.FAILED) or task.stop_cause is not None:
         return False
-    reason: str | None = json.loads(task.last_status or "{}").get("reason")
-    return reason == "REASON_RECONCILIATION"
+    return task.status_details.get("reason") == "REASON_RECONCILIATION"
 
 
 def _with_late_exit_message(task: Task, status: TaskStatus, message: Cause) -> Task:

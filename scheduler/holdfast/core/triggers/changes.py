@@ -15,6 +15,7 @@ from dataclasses import replace
 from holdfast.core.instances.activity import activities
 from holdfast.core.instances.activity_table import NEW_DATA_ACTIVITIES
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import surplus_instances
 from holdfast.core.records.triggers import TriggerRecord
 from holdfast.service.model import PlanSpec, PodSpec, ServiceSpec, TaskSpec
 from holdfast.service.plan_parameters import tasks_of
@@ -106,12 +107,12 @@ def instance_fingerprints(ledger: Ledger, plan: PlanSpec) -> Fingerprints:
     volumes, but may lack the work of those runs. So it is a change when an instance stays after
     all, and no change when it begins to leave.
     """
-    counts = {pod.type: pod.count for pod, _ in _watched_tasks(ledger.service, plan)}
+    pod_types = {pod.type for pod, _ in _watched_tasks(ledger.service, plan)}
+    leaving = {pod.name for pod in surplus_instances(ledger.service, ledger.pods)}
     fingerprints = {}
     for name, pod in ledger.pods.items():
-        if pod.type in counts:
-            is_leaving = pod.index >= counts[pod.type]
-            valid = (_NOT_STORED, _LEAVING) if is_leaving else (_NOT_STORED,)
+        if pod.type in pod_types:
+            valid = (_NOT_STORED, _LEAVING) if name in leaving else (_NOT_STORED,)
             fingerprints[f"instance {name}"] = valid
     return fingerprints
 
