@@ -83,6 +83,19 @@ def test_without_watch_a_failure_at_the_start_is_told(stage, operator):
     assert not stage.codes()
 
 
+def test_a_failure_that_a_replacement_has_settled_stays_settled(stage, operator):
+    install(stage, pod={"count": 5})
+    volume = stage.volume()
+    assert operator.run("holdfast pod move db-0").exit_code == 6
+    operator.type("holdfast pod replace db-0 --yes")
+    stage.wait(120.0)
+    assert stage.volume() != volume
+    operator.type(f"holdfast volumes restore {volume} --yes")
+    stage.wait(120.0)
+    assert stage.volume() == volume
+    assert ConditionCode.MOVE_FAILED not in stage.codes()
+
+
 @pytest.mark.slow
 def test_the_watch_outlives_the_scheduler(stage, operator):
     install(stage)

@@ -180,7 +180,7 @@ class MoveCleanup:
         return report.progress.done > 0 or report.progress.stage == transfer.READY
 
     def _complete_or_forget(self, move: Move, now: float) -> None:
-        """Complete a move that has switched, or delete the record of a move that ended long ago."""
+        """Complete a switched move, cancel an outdated failure, or forget a move that has ended."""
         ledger = self._ledger
         pod = ledger.pods.get(move.pod)
         reservation = pod.reservation if pod is not None else None
@@ -197,9 +197,13 @@ class MoveCleanup:
                 self._failures.cancel(move, describe_relocation(pod), now)
             elif _has_started(ledger, pod):
                 self._complete(move, pod, now)
+        elif move.phase is MovePhase.FAILED and pod is not None:
+            # The failure is settled once the instance has left its source. It must not be reported
+            # again if the instance returns to those volumes.
+            if not is_on_source:
+                self._failures.cancel(move, describe_relocation(pod), now)
         elif move.phase in ENDED_MOVE_PHASES and move.target is None and move.session is None:
-            is_open_failure = move.phase is MovePhase.FAILED and is_on_source
-            has_expired = not is_open_failure and now - move.since >= KEPT_SECONDS
+            has_expired = now - move.since >= KEPT_SECONDS
             if pod is None or has_expired:
                 self._reconciled_at.pop(move.pod, None)
                 ledger.drop_move(move.pod)

@@ -8,4 +8,5 @@ MENDED = {
     10412: "a policy counts the pause of a move as an outage",
     203217: "a volume changes its size in the offer in which its sender would start",
     308948: "a server in a crash loop is restarted because its peer has moved",
+    903710: "an instance returns to the volume whose move had failed before a restore",
 }
