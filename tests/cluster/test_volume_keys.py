@@ -7,6 +7,7 @@ import pytest
 
 from holdfast.backup.key_copies import KeyCopies
 from holdfast.backup.repositories import read_repositories
+from holdfast_executor.contract.report import EVERY_SECONDS
 from holdfast_playground.cluster import ClusterSpec, running
 from tests.cluster.moving import agent_of, wait_ended
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
@@ -64,9 +65,19 @@ class Operator:
         listed = self.scheduler.get(f"{self.prefix}volumes")
         return {each["path"]: each for each in listed if each["state"] == state}
 
+    def conditions(self):
+        return self.scheduler.get(f"{self.prefix}conditions")["conditions"]
+
     def codes(self):
-        listed = self.scheduler.get(f"{self.prefix}conditions")["conditions"]
-        return {each["code"] for each in listed}
+        return {each["code"] for each in self.conditions()}
+
+    def wait_nothing_is_wrong(self):
+        """A new scheduler calls the volumes unmeasured until the executor's next report."""
+        try:
+            wait_until("nothing is wrong", lambda: not self.codes(), 2 * EVERY_SECONDS)
+        except AssertionError as error:
+            found = f"{self.conditions()}\n{self.scheduler.log[-6000:]}"
+            raise AssertionError(f"{error}: {found}") from None
 
     def folder(self, path):
         pattern = f"volumes/roles/{self.name}-role/{self.volumes()[path]['id']}"
@@ -163,7 +174,7 @@ def test_keys_outlast_the_records_and_a_lost_machine_is_shredded(cluster, tmp_pa
         assert policy_of(it.folder("data"))
         assert it.codes() == {"volume-keys-not-copied"}
         start(HOLDFAST_VOLUME_KEYS_DIR=str(tmp_path / "keys"))
-        wait_until("nothing is wrong", lambda: not it.codes())
+        it.wait_nothing_is_wrong()
 
         former, new = it.state_key.read_text(), secrets.token_hex(32) + "\n"
         it.state_key.write_text(new + former)
@@ -182,7 +193,7 @@ def test_keys_outlast_the_records_and_a_lost_machine_is_shredded(cluster, tmp_pa
         wait_until("the secret is missed", lambda: "volume-key-missing" in it.codes())
         assert "another value" in it.type("pod", "restart", "app-0", fails=True)
         it.secret.write_text(value)
-        wait_until("nothing is wrong", lambda: not it.codes())
+        it.wait_nothing_is_wrong()
         it.restarts_on_its_data()
 
         own, lost = first["data"]["id"], agent_of(service)
