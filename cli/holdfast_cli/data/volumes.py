@@ -311,7 +311,7 @@ def restore_volume(
     elif not yes and "duplicate_of" in volume:
         confirmation.ask(_what_using_a_duplicate_means(volume), "Use it?", id, typed)
     elif not yes and volume["state"] in returns and not is_partial:
-        confirmation.ask(_what_restoring_means(api, volume), "Give it back?", id, typed)
+        confirmation.ask(_what_restoring_means(api, volume, force), "Give it back?", id, typed)
     elif "gives_up" in volume:
         output.warn(_lost_writes(volume))
     if yes and (stays := (snapshot or volume).get("stays")):
@@ -353,9 +353,9 @@ def _lost_writes(volume: dict[str, Any]) -> str:
     )
 
 
-def _what_restoring_means(api: Connection, volume: dict[str, Any]) -> str:
-    pod = volume["pod"]
-    if together := volume.get("together"):
+def _what_restoring_means(api: Connection, volume: dict[str, Any], force: bool) -> str:
+    pod, together = volume["pod"], volume.get("together")
+    if together and not force:
         return (
             f"{_description(volume)}\n{', '.join(sorted(together))} left their data together, and"
             " return only together: ALL stop, and start on their previous volumes.\nTheir present"
@@ -363,6 +363,11 @@ def _what_restoring_means(api: Connection, volume: dict[str, Any]) -> str:
         )
     text = f"{_description(volume)}\n{pod} stops, if it runs, and starts on this volume."
     text += _what_is_kept(api, volume)
+    if together:
+        text += (
+            f"\nWith --force, {pod} returns ALONE, although {', '.join(sorted(together))} left"
+            " their data together. Instances that run may overwrite this volume with their data."
+        )
     if volume["state"] == "foreign":
         text += "\nIf another installation still uses this volume, it is cut off from it."
     return f"{text}\n{_lost_writes(volume)}" if "gives_up" in volume else text

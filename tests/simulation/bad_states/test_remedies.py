@@ -278,6 +278,70 @@ def test_a_shard_that_has_lost_its_volume_and_its_only_backup_can_start_empty(st
     assert [each.volume_ids[0] for each in left if is_half_restored(each)] == [half_restored]
 
 
+def fail_to_restore_copies(stage):
+    """Return the former volume of db-1, and the writes on it."""
+    stage.install_with_backups(replace(BY_HAND, kind=Kind.COPIES, count=2))
+    volume = stage.volume("db-1")
+    writes = list(stage.world.backups.site.data.on(volume).writes)
+    assert writes
+    lose_block(stage.world, 0)
+    stage.world.backups.operator.restore(0)
+    stage.until(lambda: stage.scheduler.view.pods["db-0"].restore_source)
+    return volume, writes
+
+
+def lose_former_volume_of_first(stage):
+    (left,) = (each for each in stage.scheduler.view.retired.values() if each.pod == "db-0")
+    stage.world.order("volumes destroy", left.reservation.volumes[0].id)
+    stage.until(lambda: RemedyKind.EMPTY in ways(stage) and RemedyKind.RETURN not in ways(stage))
+
+
+def all_serve(stage):
+    servers = (pod.task("server") for pod in stage.scheduler.view.pods.values())
+    return all(server and server.running for server in servers)
+
+
+def test_copies_give_up_no_restore_that_may_still_succeed(stage, operator):
+    stage.install_with_backups(replace(BY_HAND, kind=Kind.COPIES, count=2))
+    stage.world.backups.operator.restore(0)
+    stage.world.backups.site.wrong_password_until = stage.world.clock.now + 600.0
+    stage.until(lambda: ways(stage))
+    assert RemedyKind.EMPTY not in ways(stage)
+    assert operator.run("holdfast plan force recovery 'restore db-0'").exit_code == 5
+
+
+def test_a_single_copy_is_not_advised_while_all_instances_can_return(stage, operator):
+    fail_to_restore_copies(stage)
+    stage.until(lambda: RemedyKind.EMPTY in ways(stage))
+    assert RemedyKind.RETURN in ways(stage)
+    assert "has left a copy" not in operator.run("holdfast status").output
+
+
+def test_the_last_copy_fills_the_others_after_their_restore_was_given_up(stage, operator):
+    volume, writes = fail_to_restore_copies(stage)
+    lose_former_volume_of_first(stage)
+    shown = " ".join(operator.run("holdfast status").output.split())
+    command = f"holdfast volumes restore {volume} --force"
+    assert shown.index(command) < shown.index("These start EMPTY, too: db-1")
+    assert "db-1 returns ALONE" in operator.run(command).output
+    stage.wait(60.0)
+    assert not stage.scheduler.view.pods["db-1"].has_live_tasks, "the restore could still succeed"
+    assert "EMPTY, too" not in operator.run("holdfast recover").output
+    stage.until(lambda: all_serve(stage))
+    assert stage.volume("db-1") == volume
+    assert stage.world.backups.site.data.on(stage.volume("db-0")).writes[: len(writes)] == writes
+
+
+def test_copies_without_any_data_can_start_empty_and_keep_their_former_volumes(stage, operator):
+    volume, _ = fail_to_restore_copies(stage)
+    lose_former_volume_of_first(stage)
+    assert "These start EMPTY, too: db-1" in operator.run("holdfast recover").output
+    assert stage.scheduler.view.pods["db-1"].address_before_restore is None, "it is not restored"
+    stage.until(lambda: all_serve(stage))
+    kept = (each.former_record.volume_ids for each in stage.scheduler.view.retired.values())
+    assert any(volume in ids for ids in kept)
+
+
 @pytest.mark.parametrize("repair", ["restore", "pod replace"])
 def test_a_repair_that_waits_behind_an_update_names_the_rollback(stage, operator, repair):
     stage.install_with_backups(BY_HAND)

@@ -162,6 +162,10 @@ class OutsideSteps:
                 return f"holdfast restore {backup.id}"
         return ""
 
+    def return_to_copy(self, found: re.Match) -> str:
+        """Any copy of a simulated server can lead."""
+        return found["command"]
+
     def destroy_half_copy(self, found: re.Match) -> str:
         return found["command"]
 
@@ -220,6 +224,7 @@ class OutsideSteps:
 
 _STEPS = {
     r"If they were not, it is a half copy: type `(?P<command>.+)`": OutsideSteps.destroy_half_copy,
+    r"can go on from that copy, type `(?P<command>.+)`": OutsideSteps.return_to_copy,
     r"Bring (?P<host>\S+) back, and \S+": OutsideSteps.bring_machine_back,
     r"Wait until \d+ other instances serve|Wait for its move": OutsideSteps.wait,
     r"Repair its storage": OutsideSteps.wait,  # That was done when the faults ended.

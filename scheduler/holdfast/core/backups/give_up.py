@@ -6,7 +6,7 @@ may have no volumes, or they may be lost together with its only backup. So the o
 the restore's phase of the plan `recovery`: `holdfast plan force recovery "restore db-0"`.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from holdfast.agent.backup.rules.failure_codes import FailureCode
@@ -41,15 +41,25 @@ def can_give_up_restore(spec: PodSpec, pod: Pod) -> bool:
         return False
     if spec.external_volumes or spec.host_volumes:
         return False  # these cannot be replaced, so the server would start on a part of the data
-    if spec.keeps_data and not unrestorable_backup_id(pod):
+    if (spec.keeps_data or _restores_for_all(spec, pod)) and not unrestorable_backup_id(pod):
         return False  # the backup may still bring the data back
-    # The service would begin empty if the other instances are to copy this one's data, or if the
-    # instance was never deployed before.
-    assert pod.restore_source is not None
-    is_restored_with_others = spec.min_serving_copies is not None
-    fills_the_others = is_restored_with_others and pod.restore_source.fills_others(spec)
-    is_of_new_service = pod.deployed_config_id is None
-    return not fills_the_others and not is_of_new_service
+    # An instance that was never deployed belongs to a new service, which can be installed again.
+    return pod.deployed_config_id is not None
+
+
+def _restores_for_all(spec: PodSpec, pod: Pod) -> bool:
+    """Return whether the other instances of the pod type wait to copy what this one restores."""
+    if pod.restore_source is None or spec.min_serving_copies is None:
+        return False
+    return pod.restore_source.fills_others(spec)
+
+
+def instances_to_be_filled(spec: PodSpec, pod: Pod, pods: Mapping[str, Pod]) -> list[Pod]:
+    """Return the other instances that have left their volumes to copy what this one restores."""
+    if not _restores_for_all(spec, pod):
+        return []
+    others = (pods.get(f"{spec.type}-{index}") for index in range(spec.count) if index != pod.index)
+    return [other for other in others if other and other.address_before_restore is not None]
 
 
 def give_up_arguments(name: str) -> tuple[str, ...]:
@@ -72,13 +82,33 @@ def give_up_restore(ledger: Ledger, pod: Pod, new_id: Callable[[], str], now: fl
 
     The new instance starts when the task of the restore has stopped.
     """
+    others = instances_to_be_filled(ledger.service.pod(pod.type), pod, ledger.pods)
+    if pod.holds_anything:
+        # This comes first, so that the retired volumes are known as half restored.
+        replace_pod(ledger, pod.name, new_id, now)
+    for instance in (pod, *others):
+        _turn_into_replacement(ledger, instance)
+
+    reply = f"the restore of {pod.name} was given up, and {pod.name} starts "
+    if pod.volume_ids:
+        reply += "with EMPTY volumes. Its backups and its former volumes are kept"
+    else:
+        reply += "without it. What `restore` has written is NOT undone, and may not be complete"
+    if others:
+        reply += f". These start EMPTY, too: {', '.join(other.name for other in others)}"
+    if any(task.uncertain for task in pod.tasks):
+        reply += ". Its agent is unreachable, so `restore` may still run there"
+    if pause := find_recovery_pause(ledger.plan_overrides.get(RECOVERY), pod.name):
+        reply += f". It may have to wait: {describe_plan_pause(pause)}"
+    return reply
+
+
+def _turn_into_replacement(ledger: Ledger, pod: Pod) -> None:
+    """Store that the instance, whose record during the restore was `pod`, is only replaced."""
     # A restore is a replacement whose `predecessor` names a backup (`source`), and the address
     # from before the restore (`home`). Without these two it is a plain replacement.
     assert pod.predecessor is not None
     without_backup = replace(pod.predecessor, source=None, home=None)
-    if pod.holds_anything:
-        # This comes first, so that the retired volumes are known as half restored.
-        replace_pod(ledger, pod.name, new_id, now)
     # A restore counts the one-time tasks that prepare a new instance as done. Without the backup,
     # the `replace` hook and the tasks of the plan `replace` must run after all. Only the other
     # tasks still count as done.
@@ -91,14 +121,3 @@ def give_up_restore(ledger: Ledger, pod: Pod, new_id: Callable[[], str], now: fl
             tasks_counted_as_done=skipped_tasks,
         )
     )
-
-    reply = f"the restore of {pod.name} was given up, and {pod.name} starts "
-    if pod.volume_ids:
-        reply += "with EMPTY volumes. Its backups and its former volumes are kept"
-    else:
-        reply += "without it. What `restore` has written is NOT undone, and may not be complete"
-    if any(task.uncertain for task in pod.tasks):
-        reply += ". Its agent is unreachable, so `restore` may still run there"
-    if pause := find_recovery_pause(ledger.plan_overrides.get(RECOVERY), pod.name):
-        reply += f". It may have to wait: {describe_plan_pause(pause)}"
-    return reply

@@ -201,3 +201,12 @@ def test_no_return_to_an_agent_that_is_gone_hides_the_last_way_out_of_a_damaged_
     told = " ".join(world.trace)
     assert re.search("(?s)restore of db-1 ends with 69.*starts with EMPTY volumes", told)
     assert "does not offer the volume" not in told
+
+
+def test_a_copy_is_the_way_out_when_the_only_backup_and_the_first_former_volume_are_lost():
+    restores = "55.21:backup_restore:9271,95.30:backup_restore:4313"
+    world = briefly(
+        902771, f"{restores},105.18:removed:8256,122.65:lose_block:6026", 30.0, "backups"
+    )
+    assert not world.judge.violations
+    assert re.search("(?s)db-1 starts on volume.*was given up", " ".join(world.trace))

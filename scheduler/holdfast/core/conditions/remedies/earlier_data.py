@@ -24,7 +24,11 @@ from itertools import takewhile
 from typing import NamedTuple
 
 from holdfast.core.backups.failing_restores import volume_before_restore
-from holdfast.core.backups.give_up import unrestorable_backup_id
+from holdfast.core.backups.give_up import (
+    can_give_up_restore,
+    instances_to_be_filled,
+    unrestorable_backup_id,
+)
 from holdfast.core.conditions.damaged_volumes import last_good_snapshot
 from holdfast.core.conditions.remedies.faults import FAILURES_THAT_DATA_MAY_CAUSE
 from holdfast.core.conditions.remedies.remedy import NO_DATA, Remedy, RemedyKind
@@ -115,14 +119,37 @@ class EarlierData:
     def instead_of_restore(self, pod: Pod) -> Iterator[Remedy]:
         """Yield the alternatives to a failing restore: the previous volumes, or another backup."""
         spec = self._view.service.pod(pod.type)
+        can_return = False
         if volume_id := volume_before_restore(self._view, pod, spec):
-            yield self._undo_restore(pod, spec, volume_id)
+            undo = self._undo_restore(pod, spec, volume_id)
+            can_return = undo.data_until == self._view.taken_at
+            yield undo
+        if not can_return and can_give_up_restore(spec, pod):
+            yield from self._copies_of_other_instances(pod, spec)
         # `restore_source` is the backup that fills the volumes, and `snapshot` is its id.
         if pod.restore_source is None and _share_their_data(spec):
             yield _SEARCH_FOR_BACKUP  # Another instance restores the backup, and fills this one.
         else:
             failing_id = pod.restore_source.snapshot if pod.restore_source else ""
             yield self._restore_older_backup(pod, spec, failing_id)
+
+    def _copies_of_other_instances(self, pod: Pod, spec: PodSpec) -> Iterator[Remedy]:
+        """Yield the former volumes of the instances that wait for this one's failed restore.
+
+        They are the last copies if the instances cannot return together. It depends on the server
+        whether such a copy can lead, so the remedies have no command for `holdfast recover`.
+        """
+        for other in instances_to_be_filled(spec, pod, self._view.pods):
+            retired = self._newest_usable(self._retired_by_instance.get(other.name, []))
+            if retired is None:
+                continue
+            text = (
+                f"{other.name} has left a copy from {self._age(retired.at)} ago on"
+                f" {retired.reservation.hostname}. If the server can go on from that copy, type"
+                f" `holdfast volumes restore {retired.reservation.volumes[0].id} --force` before"
+                " you give the restore up"
+            )
+            yield Remedy(RemedyKind.BY_HAND, text, data_until=retired.at)
 
     def _undo_restore(self, pod: Pod, spec: PodSpec, volume_id: str) -> Remedy:
         """Return the remedy that goes back to the volume from before the restore."""

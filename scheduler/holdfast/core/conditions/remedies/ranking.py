@@ -22,7 +22,11 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import cache, cached_property
 
-from holdfast.core.backups.give_up import can_give_up_restore, give_up_arguments
+from holdfast.core.backups.give_up import (
+    can_give_up_restore,
+    give_up_arguments,
+    instances_to_be_filled,
+)
 from holdfast.core.conditions.changed_secrets import ChangedSecrets
 from holdfast.core.conditions.plans import next_decommission_step
 from holdfast.core.conditions.remedies.earlier_data import EarlierData, accept_wrong_data
@@ -264,10 +268,14 @@ class RemedyRanking:
             )
             return
         yield from self._earlier_data.instead_of_restore(pod)
-        if can_give_up_restore(self._view.service.pod(pod.type), pod):
-            how = "with an EMPTY volume" if pod.volume_ids else "without the backup"
-            text = f"Give the restore up, and start it {how}"
-            yield Remedy(RemedyKind.EMPTY, text, give_up_arguments(pod.name), data_until=NO_DATA)
+        spec = self._view.service.pod(pod.type)
+        if not can_give_up_restore(spec, pod):
+            return
+        how = "with an EMPTY volume" if pod.volume_ids else "without the backup"
+        text = f"Give the restore up, and start it {how}"
+        if others := instances_to_be_filled(spec, pod, self._view.pods):
+            text += f". These start EMPTY, too: {', '.join(other.name for other in others)}"
+        yield Remedy(RemedyKind.EMPTY, text, give_up_arguments(pod.name), data_until=NO_DATA)
 
     def _replacement(
         self, pod: Pod, kind: RemedyKind, text: str, data_until: float = ALL_DATA
