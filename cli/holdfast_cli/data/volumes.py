@@ -269,7 +269,11 @@ def _key(id: str, volume: dict[str, Any] | None) -> str:
 @click.argument("id", shell_complete=completes_snapshot)
 @confirmation.options("the ID")
 @confirmation.yes_option
-@click.option("--force", is_flag=True, help="Ignore max-unavailable and the disruption check.")
+@click.option(
+    "--force",
+    is_flag=True,
+    help="Return it alone; ignore max-unavailable and the disruption check.",
+)
 @watched.watch_option
 @watched.timeout_option
 @output.json_option

@@ -31,6 +31,7 @@ class OutsideSteps:
         self._subject = ""
         """The text of the condition whose way out is being taken."""
         self._failed_backups: set[str] = set()
+        self._tried_copies: set[str] = set()
 
     def take_step(self, way: Advice) -> Advice | None:
         text, self._subject = way.text, way.context
@@ -163,8 +164,21 @@ class OutsideSteps:
         return ""
 
     def return_to_copy(self, found: re.Match) -> str:
-        """Any copy of a simulated server can lead."""
-        return found["command"]
+        """Return the command for the newest complete copy. Any simulated copy can lead."""
+        copies = (
+            each
+            for each in self._world.newest.view.retired.values()
+            if each.former_record.type == found["type"]
+            and each.former_record.index > 0
+            and each.former_record.predecessor is None
+            and each.reservation.volumes
+            and self._machines(each.reservation.hostname)
+        )
+        newest = max(copies, key=lambda each: each.at, default=None)
+        if newest is None or newest.id in self._tried_copies:
+            return ""
+        self._tried_copies.add(newest.id)
+        return f"holdfast volumes restore {newest.reservation.volumes[0].id} --force"
 
     def destroy_half_copy(self, found: re.Match) -> str:
         return found["command"]
@@ -224,7 +238,7 @@ class OutsideSteps:
 
 _STEPS = {
     r"If they were not, it is a half copy: type `(?P<command>.+)`": OutsideSteps.destroy_half_copy,
-    r"can go on from that copy, type `(?P<command>.+)`": OutsideSteps.return_to_copy,
+    r"has retired volumes of other instances of (?P<type>\S+),": OutsideSteps.return_to_copy,
     r"Bring (?P<host>\S+) back, and \S+": OutsideSteps.bring_machine_back,
     r"Wait until \d+ other instances serve|Wait for its move": OutsideSteps.wait,
     r"Repair its storage": OutsideSteps.wait,  # That was done when the faults ended.

@@ -14,7 +14,12 @@ import shlex
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from holdfast.core.backups.give_up import PERMANENT_FAILURES, can_give_up_restore, give_up_arguments
+from holdfast.core.backups.give_up import (
+    PERMANENT_FAILURES,
+    can_give_up_restore,
+    give_up_arguments,
+    restores_for_all,
+)
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.homes import retired_before_restore
 from holdfast.core.records.failures import FailureKind
@@ -179,7 +184,8 @@ def _ways_out(view: View, pod: Pod, spec: PodSpec) -> dict[str, str]:
     if can_give_up_restore(spec, pod):
         command = shlex.join(("holdfast", *give_up_arguments(pod.name)))
         how = "with EMPTY volumes" if spec.keeps_data else "without it"
-        ways_out[command] = f"To give the restore up and start {pod.name} {how}"
+        who = f"ALL instances of {spec.type}" if restores_for_all(spec, pod) else pod.name
+        ways_out[command] = f"To give the restore up and start {who} {how}"
     # Without a known backup, the instance can still start empty and copy the data of its peers.
     if pod.restore_source == UNKNOWN_BACKUP and together:
         ways_out[f"holdfast pod replace {pod.name}"] = "To fill it from instances that serve"

@@ -6,7 +6,7 @@ may have no volumes, or they may be lost together with its only backup. So the o
 the restore's phase of the plan `recovery`: `holdfast plan force recovery "restore db-0"`.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import replace
 
 from holdfast.agent.backup.rules.failure_codes import FailureCode
@@ -17,6 +17,7 @@ from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.tasks.backup_end import failure_code_of
+from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
 
 PERMANENT_FAILURES = frozenset(
@@ -41,25 +42,29 @@ def can_give_up_restore(spec: PodSpec, pod: Pod) -> bool:
         return False
     if spec.external_volumes or spec.host_volumes:
         return False  # these cannot be replaced, so the server would start on a part of the data
-    if (spec.keeps_data or _restores_for_all(spec, pod)) and not unrestorable_backup_id(pod):
+    if (spec.keeps_data or restores_for_all(spec, pod)) and not unrestorable_backup_id(pod):
         return False  # the backup may still bring the data back
     # An instance that was never deployed belongs to a new service, which can be installed again.
     return pod.deployed_config_id is not None
 
 
-def _restores_for_all(spec: PodSpec, pod: Pod) -> bool:
+def restores_for_all(spec: PodSpec, pod: Pod) -> bool:
     """Return whether the other instances of the pod type wait to copy what this one restores."""
     if pod.restore_source is None or spec.min_serving_copies is None:
         return False
     return pod.restore_source.fills_others(spec)
 
 
-def instances_to_be_filled(spec: PodSpec, pod: Pod, pods: Mapping[str, Pod]) -> list[Pod]:
-    """Return the other instances that have left their volumes to copy what this one restores."""
-    if not _restores_for_all(spec, pod):
-        return []
-    others = (pods.get(f"{spec.type}-{index}") for index in range(spec.count) if index != pod.index)
-    return [other for other in others if other and other.address_before_restore is not None]
+def describe_start_without_backup(spec: PodSpec, pod: Pod) -> str:
+    """Return how the instance starts if its restore is given up, as the end of a sentence."""
+    if not spec.keeps_data:
+        return "without the backup"
+    if not restores_for_all(spec, pod):
+        return "with EMPTY volumes"
+    return (
+        "with EMPTY volumes, like each other instance that has no data. If none has data, the"
+        " service may have to be installed again, because replacements can only join others"
+    )
 
 
 def give_up_arguments(name: str) -> tuple[str, ...]:
@@ -77,25 +82,43 @@ def instance_to_give_up(ledger: Ledger, phase: str) -> Pod | None:
     return pod if can_give_up_restore(ledger.service.pod(pod.type), pod) else None
 
 
+def restore_that_would_overwrite(ledger: Ledger, name: str) -> Pod | None:
+    """Return the first instance, if its failed restore is meant to fill the instance `name`.
+
+    An operator who returns `name` to former data wants to go on from that copy. The restore must
+    end with that command: if it succeeded after all, the older backup would replace the copy.
+    """
+    first = instance_to_give_up(ledger, f"{RESTORE} {type_of(name)}-0")
+    if first is None or first.name == name:
+        return None
+    return first if restores_for_all(ledger.service.pod(first.type), first) else None
+
+
 def give_up_restore(ledger: Ledger, pod: Pod, new_id: Callable[[], str], now: float) -> str:
     """Turn the restore into a plain replacement, and return the reply to the operator.
 
     The new instance starts when the task of the restore has stopped.
     """
-    others = instances_to_be_filled(ledger.service.pod(pod.type), pod, ledger.pods)
+    spec = ledger.service.pod(pod.type)
+    restoring = [pod]
+    if restores_for_all(spec, pod):
+        # The other instances have left their volumes for this restore, and wait for its data.
+        others = (other for other in ledger.pods.values() if other.type == pod.type)
+        restoring += [
+            other for other in others if other.name != pod.name and other.address_before_restore
+        ]
     if pod.holds_anything:
         # This comes first, so that the retired volumes are known as half restored.
         replace_pod(ledger, pod.name, new_id, now)
-    for instance in (pod, *others):
+    for instance in restoring:
         _turn_into_replacement(ledger, instance)
 
     reply = f"the restore of {pod.name} was given up, and {pod.name} starts "
     if pod.volume_ids:
-        reply += "with EMPTY volumes. Its backups and its former volumes are kept"
+        how = describe_start_without_backup(spec, pod)
+        reply += f"{how}. Its backups and its former volumes are kept"
     else:
         reply += "without it. What `restore` has written is NOT undone, and may not be complete"
-    if others:
-        reply += f". These start EMPTY, too: {', '.join(other.name for other in others)}"
     if any(task.uncertain for task in pod.tasks):
         reply += ". Its agent is unreachable, so `restore` may still run there"
     if pause := find_recovery_pause(ledger.plan_overrides.get(RECOVERY), pod.name):

@@ -14,6 +14,7 @@ from collections.abc import Callable, Collection, Container, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
+from holdfast.core.backups.give_up import give_up_restore, restore_that_would_overwrite
 from holdfast.core.disruption.stop_rules import FORCE_SKIPS, StopAction, StopRule
 from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.instances.encryption import why_key_missing
@@ -137,7 +138,11 @@ class RestoreVolumeHandler:
             reply = self._give_back_group(keeper, group, now)
         else:
             reply = keeper.give_back(named, None, now)
-        return reply + "".join(self.has_left(former.pod, now) for former in returning)
+        reply += "".join(self.has_left(former.pod, now) for former in returning)
+        if first := restore_that_would_overwrite(self.ledger, named.pod):
+            reply += f". With that, {give_up_restore(self.ledger, first, self.new_id, now)}"
+            reply += self.has_left(first.name, now)
+        return reply
 
     def _find(self, target: str, now: float) -> tuple[Keeper, FormerData]:
         """Return the retired data that `target` names, with its keeper. Raises CommandRefused."""
@@ -164,7 +169,10 @@ class RestoreVolumeHandler:
         if not group or not returns_as_group(spec, members):
             return []
         if why := why_group_cannot_return(spec, members, named.pod):
-            raise Conflict(f"{why}. {VOLUME_IS_KEPT}. Restore a backup instead")
+            raise Conflict(
+                f"{why}. {VOLUME_IS_KEPT}. Restore a backup instead. If none is left, `--force`"
+                f" returns {named.pod} alone"
+            )
         return group
 
     def _give_back_group(self, keeper: Keeper, group: Sequence[FormerData], now: float) -> str:

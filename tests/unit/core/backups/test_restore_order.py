@@ -366,7 +366,8 @@ def test_all_return_together_also_after_a_second_restore_has_failed(backups):
     assert (world.pod("db-1").restore_source is None) == (len(backups) == 1)
     back, again, *last = failing(world).commands
     assert again == "holdfast restore BACKUP --confirm db"
-    assert last == ([] if len(backups) == 1 else [START_EMPTY])  # the others would copy nothing
+    assert last == [START_EMPTY]
+    assert ("ALL instances of db with EMPTY" in failing(world).text) == (len(backups) == 1)
     world.step(od.RestoreVolume(shlex.split(back)[-1]))
     world.until(lambda: world.running() == {f"{name}-server" for name in NAMES})
     assert [world.volumes(name) for name in NAMES] == before

@@ -26,7 +26,7 @@ from typing import NamedTuple
 from holdfast.core.backups.failing_restores import volume_before_restore
 from holdfast.core.backups.give_up import (
     can_give_up_restore,
-    instances_to_be_filled,
+    restores_for_all,
     unrestorable_backup_id,
 )
 from holdfast.core.conditions.damaged_volumes import last_good_snapshot
@@ -124,8 +124,8 @@ class EarlierData:
             undo = self._undo_restore(pod, spec, volume_id)
             can_return = undo.data_until == self._view.taken_at
             yield undo
-        if not can_return and can_give_up_restore(spec, pod):
-            yield from self._copies_of_other_instances(pod, spec)
+        if not can_return and restores_for_all(spec, pod) and can_give_up_restore(spec, pod):
+            yield self._search_for_copies(pod, spec)
         # `restore_source` is the backup that fills the volumes, and `snapshot` is its id.
         if pod.restore_source is None and _share_their_data(spec):
             yield _SEARCH_FOR_BACKUP  # Another instance restores the backup, and fills this one.
@@ -133,23 +133,32 @@ class EarlierData:
             failing_id = pod.restore_source.snapshot if pod.restore_source else ""
             yield self._restore_older_backup(pod, spec, failing_id)
 
-    def _copies_of_other_instances(self, pod: Pod, spec: PodSpec) -> Iterator[Remedy]:
-        """Yield the former volumes of the instances that wait for this one's failed restore.
+    def _search_for_copies(self, pod: Pod, spec: PodSpec) -> Remedy:
+        """Return the remedy that goes on from the former volumes of the other instances.
 
         They are the last copies if the instances cannot return together. It depends on the server
-        whether such a copy can lead, so the remedies have no command for `holdfast recover`.
+        whether such a copy can lead, so the remedy has no command for `holdfast recover`.
         """
-        for other in instances_to_be_filled(spec, pod, self._view.pods):
-            retired = self._newest_usable(self._retired_by_instance.get(other.name, []))
-            if retired is None:
-                continue
-            text = (
-                f"{other.name} has left a copy from {self._age(retired.at)} ago on"
-                f" {retired.reservation.hostname}. If the server can go on from that copy, type"
-                f" `holdfast volumes restore {retired.reservation.volumes[0].id} --force` before"
-                " you give the restore up"
-            )
-            yield Remedy(RemedyKind.BY_HAND, text, data_until=retired.at)
+        text = (
+            f"If `holdfast volumes list` has retired volumes of other instances of {spec.type},"
+            " return each instance to its newest one with `holdfast volumes restore VOLUME"
+            f" --force`. That gives the restore up, and {pod.name} starts EMPTY to copy their data"
+        )
+        if spec.lost_majority:
+            text += f". If they are no majority, {spec.lost_majority.rstrip('.')}"
+        return Remedy(RemedyKind.BY_HAND, text, data_until=self._last_left_by_others(pod))
+
+    def _last_left_by_others(self, pod: Pod) -> float:
+        """Return when another instance of the type last left a complete local volume, or 0."""
+        times = (
+            retired.at
+            for retired in self._view.retired.values()
+            if retired.former_record.type == pod.type
+            and retired.pod != pod.name
+            and retired.reservation.volumes
+            and not _has_incomplete_data(retired)
+        )
+        return max(times, default=0.0)
 
     def _undo_restore(self, pod: Pod, spec: PodSpec, volume_id: str) -> Remedy:
         """Return the remedy that goes back to the volume from before the restore."""
@@ -160,6 +169,11 @@ class EarlierData:
         with_volume = [
             retired for retired in all_retired if volume_id in retired.former_record.volume_ids
         ]
+        left_at = max((retired.at for retired in with_volume), default=data_until)
+        if not can_return_alone(spec) and left_at < self._last_left_by_others(pod):
+            # The volume that the instance has left for this restore is gone. This one is older.
+            text = f"Return {affected} to their data from {self._age(left_at)} ago"
+            data_until = left_at
         if host := next(filter(None, map(self._host_that_holds_up, with_volume)), ""):
             # The command would be refused now, so it must not hide the other ways out.
             text = f"Bring {host} back, and then: {_return_to(volume_id, text, data_until)}"

@@ -24,8 +24,8 @@ from functools import cache, cached_property
 
 from holdfast.core.backups.give_up import (
     can_give_up_restore,
+    describe_start_without_backup,
     give_up_arguments,
-    instances_to_be_filled,
 )
 from holdfast.core.conditions.changed_secrets import ChangedSecrets
 from holdfast.core.conditions.plans import next_decommission_step
@@ -269,13 +269,9 @@ class RemedyRanking:
             return
         yield from self._earlier_data.instead_of_restore(pod)
         spec = self._view.service.pod(pod.type)
-        if not can_give_up_restore(spec, pod):
-            return
-        how = "with an EMPTY volume" if pod.volume_ids else "without the backup"
-        text = f"Give the restore up, and start it {how}"
-        if others := instances_to_be_filled(spec, pod, self._view.pods):
-            text += f". These start EMPTY, too: {', '.join(other.name for other in others)}"
-        yield Remedy(RemedyKind.EMPTY, text, give_up_arguments(pod.name), data_until=NO_DATA)
+        if can_give_up_restore(spec, pod):
+            text = f"Give the restore up, and start it {describe_start_without_backup(spec, pod)}"
+            yield Remedy(RemedyKind.EMPTY, text, give_up_arguments(pod.name), data_until=NO_DATA)
 
     def _replacement(
         self, pod: Pod, kind: RemedyKind, text: str, data_until: float = ALL_DATA
