@@ -92,7 +92,7 @@ def test_the_return_to_a_copy_ends_the_restore(stage, operator):
 
 
 def test_the_planted_bug_keeps_restoring_is_found(stage, operator, monkeypatch):
-    rule = "holdfast.core.volumes.give_back.restore_that_would_overwrite"
+    rule = "holdfast.core.commands.handler.restore_that_would_overwrite"
     monkeypatch.setattr(rule, lambda _ledger, _name: None)
     assert restore_goes_on_beside_a_copy(stage, operator)
 

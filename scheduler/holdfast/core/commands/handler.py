@@ -23,7 +23,11 @@ from holdfast.core import operator_commands as cmd
 from holdfast.core.adoption import commands as adoption
 from holdfast.core.adoption.runner import AdoptionRunner
 from holdfast.core.backups.deletion import approve_backup_deletion
-from holdfast.core.backups.give_up import give_up_restore, instance_to_give_up
+from holdfast.core.backups.give_up import (
+    give_up_restore,
+    instance_to_give_up,
+    restore_that_would_overwrite,
+)
 from holdfast.core.backups.repositories import change_password
 from holdfast.core.backups.restore_checks import RestoreChecker
 from holdfast.core.certificate_renewal import check_rotation
@@ -143,6 +147,7 @@ class CommandHandler:
             new_id,
             self._stop_checks.require_stop_allowed,
             self._stop_checks.after_leaving_agent,
+            self._end_restore_for,
         )
         """Gives an instance a volume back that it has left, for `volumes restore`."""
 
@@ -346,6 +351,15 @@ class CommandHandler:
             raise CommandDeferred
         return message
 
+    def _end_restore_for(self, name: str, now: float) -> str:
+        """Give up a failed restore that would overwrite the copy to which `name` has returned."""
+        first = restore_that_would_overwrite(self._ledger, name)
+        return f". With that, {self._give_up_restore(first, now)}" if first else ""
+
+    def _give_up_restore(self, pod: Pod, now: float) -> str:
+        message = give_up_restore(self._ledger, pod, self._new_id, now)
+        return message + self._stop_checks.after_leaving_agent(pod.name, now)
+
     def _grow_volumes(self, command: cmd.GrowVolume, now: float) -> CommandResult:
         return grow_volumes(self._ledger, command.target, command.path, command.size, now)
 
@@ -371,8 +385,7 @@ class CommandHandler:
 
         pod = self._pod_whose_restore_is_forced(command)
         if pod is not None:
-            message = give_up_restore(ledger, pod, self._new_id, now)
-            return message + self._stop_checks.after_leaving_agent(pod.name, now)
+            return self._give_up_restore(pod, now)
 
         starts_by_itself = command.target in ledger.trigger_records
         plans = self._coordinator.plans(now, self._definition_errors)

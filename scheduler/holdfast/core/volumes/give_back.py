@@ -14,7 +14,6 @@ from collections.abc import Callable, Collection, Container, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
-from holdfast.core.backups.give_up import give_up_restore, restore_that_would_overwrite
 from holdfast.core.disruption.stop_rules import FORCE_SKIPS, StopAction, StopRule
 from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.instances.encryption import why_key_missing
@@ -106,6 +105,9 @@ class RestoreVolumeHandler:
     has_left: Callable[[str, float], str]
     """Is called with the name of each instance that has left its present agent. It returns a
     further sentence for the reply, on what the instance waits for, or ""."""
+    end_restore_for: Callable[[str, float], str]
+    """Gives up a failed restore that was to fill the named instance, which has now returned. It
+    returns a further sentence for the reply, or "" if there was no such restore."""
 
     def carry_out(self, command: RestoreVolume, now: float) -> str | None:
         """Carry out the command, and return the reply. Raises CommandRefused.
@@ -139,10 +141,7 @@ class RestoreVolumeHandler:
         else:
             reply = keeper.give_back(named, None, now)
         reply += "".join(self.has_left(former.pod, now) for former in returning)
-        if first := restore_that_would_overwrite(self.ledger, named.pod):
-            reply += f". With that, {give_up_restore(self.ledger, first, self.new_id, now)}"
-            reply += self.has_left(first.name, now)
-        return reply
+        return reply + self.end_restore_for(named.pod, now)
 
     def _find(self, target: str, now: float) -> tuple[Keeper, FormerData]:
         """Return the retired data that `target` names, with its keeper. Raises CommandRefused."""
