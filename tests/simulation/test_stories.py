@@ -240,6 +240,15 @@ def test_an_update_that_recovery_keeps_undoing_is_found(monkeypatch):
     assert found.startswith("LIVENESS")
 
 
+@pytest.mark.slow
+def test_a_finished_task_of_an_old_version_lays_no_blame_on_the_update_that_corrects():
+    faults = parsed("100:update:5544,450:wears_out:5")
+    outcome = run(902795, faults, 150.0, "basic", is_brief=True)
+    assert not outcome.violations
+    assert any("name-0: failed 2 times" in line for line in outcome.trace)
+    assert "way out: rollback" not in outcome.counts
+
+
 def test_the_advice_brings_a_correction_to_an_instance_that_is_leaving():
     outcome = run(901217, parsed("60.57:update_badly:5638,157.96:update:6777"), service="basic")
     assert not outcome.violations

@@ -23,6 +23,7 @@ from holdfast.core.records.task_records import Task
 from holdfast.core.recovery.decision import RecoveryChoice
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import STALLED_SECONDS, View
+from holdfast.mesos.messages import TaskState
 
 NOT_READY_SECONDS = 300.0
 """A server that runs, but is not ready for this long, is not expected to become ready."""
@@ -254,8 +255,13 @@ def _runs_unproven_update(view: View, pod: Pod) -> bool:
     previous_spec = next((spec for spec in last_deployed.pods if spec.type == pod.type), None)
     if previous_spec is None or pod.index >= previous_spec.count:
         return True
-    # A task with a `plan_run` was started by a plan of svc.yml, and not by the update.
-    failing_tasks = (task for task in pod.tasks if not task.available and not task.plan_run)
+    # A task with a `plan_run` was started by a plan of svc.yml, and not by the update. A task that
+    # has finished keeps its definition, which may be many updates old.
+    failing_tasks = (
+        task
+        for task in pod.tasks
+        if not task.available and not task.plan_run and task.state is not TaskState.FINISHED
+    )
     return any(
         view.spec_at_launch(pod, task).tasks != previous_spec.tasks for task in failing_tasks
     )
