@@ -100,8 +100,9 @@ class RepositoryWatch:
         for view in due:
             name = view.service.name
             found = self._found(view, readings[name])
+            ids = (view.framework_id, *view.former_framework_ids)
             seen = dict(
-                search_recorded_backups(found, view.service, view.backup_records, view.results)
+                search_recorded_backups(found, view.service, view.backup_records, view.results, ids)
             )
             if found.gaps:
                 post(replace(self._event(name, found, bad_files), newest_backups=seen))

@@ -138,8 +138,9 @@ def _is_only_copy(backup: Backup, listing: BackupListing) -> bool:
     # backup counts as a copy too. So ask with a listing in which this backup is the oldest (run -1,
     # time -inf). It is also marked as supported there: even if this release cannot read it, another
     # release may.
-    manifest = backup.manifest._replace(run=-1) if backup.manifest else None
-    stored = backup.stored._replace(at=float("-inf"), manifest=manifest, unsupported="")
+    long_ago = float("-inf")
+    manifest = backup.manifest._replace(run=-1, ended=long_ago) if backup.manifest else None
+    stored = backup.stored._replace(at=long_ago, manifest=manifest, unsupported="")
     as_oldest = replace(backup, stored=stored)
     backups = tuple(as_oldest if listed == backup else listed for listed in listing.backups)
     return backup.id in BackupListing(backups).ids_of_last_copies()

@@ -12,10 +12,11 @@ The records are by *plan*, such as `backup-daily`: one for each section of `back
 and its *gaps* are the parts that could not be read, or that lack expected backups.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
 from holdfast.agent.backup.rules.failure_codes import FailureCode
+from holdfast.core.backups.same_run import installation_of
 from holdfast.core.records.backup_runs import AllResults
 from holdfast.core.records.backups import BackupRecord, BackupSearchResult, BackupSubject
 from holdfast.core.records.catalog import Backup, BackupListing
@@ -28,11 +29,14 @@ def search_recorded_backups(
     service: ServiceSpec,
     records: Mapping[str, BackupRecord],
     results: AllResults,
+    framework_ids: Collection[str | None],
 ) -> Iterator[tuple[BackupSubject, BackupSearchResult]]:
     """Yield, for each plan and instance, what the listing proves about the last recorded backup.
 
     Yield nothing where the listing proves nothing. `records` (by plan) and `results` must have been
-    read before the listing was made, or a new backup would seem lost.
+    read before the listing was made, or a new backup would seem lost. `framework_ids` are the
+    service's present and former ids. The backups of another installation have other data, so they
+    do not count.
 
     A result has two times: when the recorded backup began, and when the newest existing one began.
 
@@ -48,7 +52,7 @@ def search_recorded_backups(
         if gap.failure_kind is not FailureCode.NO_SUCH_BACKUP
     }
     for plan, (_, spec) in service.backups.items():
-        intact = _intact_backups_by_instance(listing, spec.name)
+        intact = _intact_backups_by_instance(listing, spec.name, framework_ids)
         if plan not in records:
             continue
         if spec.member and _has_backup_of_running_try(plan, intact, results):
@@ -80,11 +84,15 @@ def search_recorded_backups(
                 yield BackupSubject(plan, name), BackupSearchResult(recorded_at, newest_at)
 
 
-def _intact_backups_by_instance(listing: BackupListing, section: str) -> dict[str, list[Backup]]:
-    """Return the undamaged backups that a section of `backups` in svc.yml has made."""
+def _intact_backups_by_instance(
+    listing: BackupListing, section: str, framework_ids: Collection[str | None]
+) -> dict[str, list[Backup]]:
+    """Return the undamaged backups that a section of `backups` has made in this installation."""
     by_instance: dict[str, list[Backup]] = {}
     for backup in listing.backups:
-        if backup.name == section and not backup.stored.damaged:
+        installation = installation_of(backup)
+        is_own = not installation or installation in framework_ids
+        if backup.name == section and is_own and not backup.stored.damaged:
             by_instance.setdefault(backup.instance, []).append(backup)
     return by_instance
 

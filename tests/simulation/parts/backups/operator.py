@@ -7,7 +7,9 @@ from typing import TYPE_CHECKING, Any
 
 from holdfast.agent.backup.rules import upkeep
 from holdfast.agent.backup.rules.failure_codes import Failed
+from holdfast.core import events as ev
 from holdfast.core import operator_commands as od
+from holdfast.core.backups.existing import search_recorded_backups
 from holdfast.core.effects import Reply
 from holdfast.core.errors import CommandOutcome
 from holdfast.core.records.catalog import (
@@ -249,6 +251,7 @@ class _Deletion(Process):
 
     def __init__(self, world: World, backup: Backup) -> None:
         scheduler, self._world = world.newest, world
+        self._scheduler = scheduler
         self.password = world.backups.site.password
         super().__init__(world.clock, lambda: self._remove(backup), lambda: scheduler.alive)
 
@@ -265,3 +268,15 @@ class _Deletion(Process):
             world.log(f"backup {backup.id} was not deleted: {error}")
         else:
             world.backups.repository.deleted(backup.id)
+            self._tell_what_is_left()
+
+    def _tell_what_is_left(self) -> None:
+        """After a deletion, the scheduler compares its records with the repository at once."""
+        view, listing = self._scheduler.view, self._world.backups.operator.listing()
+        ids = (view.framework_id, *view.former_framework_ids)
+        found = search_recorded_backups(
+            listing, view.service, view.backup_records, view.results, ids
+        )
+        self._scheduler.post(
+            ev.RepositoriesChecked(view.service.name, {}, newest_backups=dict(found))
+        )

@@ -210,3 +210,20 @@ def test_a_copy_is_the_way_out_when_the_only_backup_and_the_first_former_volume_
     )
     assert not world.judge.violations
     assert re.search("(?s)db-1 starts on volume.*was given up", " ".join(world.trace))
+
+
+def test_a_backup_of_another_installation_does_not_stand_in_for_the_deleted_last_one():
+    loss = "15:backup_now:8811,47.79:wipe_meta:5697,51.77:backup_delete:5046"
+    world = briefly(903324, f"{loss},56.01:another_installation:4626", 30.0, "backups")
+    assert not world.judge.violations
+    assert "with an EMPTY volume" in " ".join(world.trace)
+
+
+@pytest.mark.slow
+def test_a_slow_backup_with_newer_data_than_the_next_one_is_kept():
+    overlap = (
+        "13.55:storage_slow:7196,15:backup_now:3631,17.20:removed:1864,28.45:change_count:4507"
+    )
+    world = briefly(903467, f"{overlap},47.55:backup_restore:8926", 150.0, "backups")
+    assert not world.judge.violations
+    assert world.backups.repository.exists(world.backups.repository.made["836fabc0"])

@@ -10,7 +10,7 @@ from holdfast.core.backups.unreliable import last_backup_time
 from holdfast.core.launch.backup_facts import backup_facts
 from holdfast.core.records.backups import BackupRecord, backup_from_json, backup_to_json
 from holdfast.core.records.catalog import Backup, ListingGap
-from tests.unit.core.backups.saved import listed, saved
+from tests.unit.core.backups.saved import INSTALLATION, listed, saved
 from tests.unit.core.backups.tasks import DAY, PLAN, deployed, service, started, succeed
 
 
@@ -29,7 +29,11 @@ def record(world):
 def listing(world, *backups, unread=()):
     view = world.core.view(world.now)
     seen = search_recorded_backups(
-        listed(*backups, unread=unread), view.service, view.backup_records, view.results
+        listed(*backups, unread=unread),
+        view.service,
+        view.backup_records,
+        view.results,
+        [INSTALLATION],
     )
     return ev.RepositoriesChecked("db", {}, newest_backups=dict(seen))
 
@@ -68,6 +72,13 @@ def test_with_none_left_that_is_said_at_once_and_until_the_next_backup(keys, is_
 
     back_up(world, 2)
     assert (record(world).last_existing_by_instance, faults(world)) == (record(world).made, "")
+
+
+def test_a_backup_of_another_installation_does_not_hide_that_none_is_left():
+    world = deployed(service(count=1))
+    lost = back_up(world, 1)
+    world.step(listing(world, saved("0f0f0f0f", at=lost.at + 60, installation="another")))
+    assert "has NO backup left" in faults(world)
 
 
 def test_a_listing_from_before_the_last_backup_proves_nothing():

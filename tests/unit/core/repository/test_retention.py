@@ -65,6 +65,21 @@ def test_what_keep_asks_for_stays_and_so_does_the_last_that_was_verified(backups
     assert to_remove(backups, {}, INSTALLATION) == []
 
 
+@pytest.mark.parametrize(("began", "is_removed"), [(150.0, False), (250.0, True)])
+def test_a_backup_does_not_replace_that_of_another_instance_which_was_still_running(
+    began, is_removed
+):
+    def made(id_, at, index, data):
+        said = manifest_of(id_, data=data)._replace(index=index, ended=at + 100)
+        return backup_of(id_, at=at, manifest=said).stored
+
+    slow = made("00000001", 100.0, 0, ("a", "b"))
+    second = made("00000002", began, 1, ("a", "b"))
+    of_new_volumes = made("00000003", 1000.0, 0, ("c", "d"))
+    going = to_remove([slow, second, of_new_volumes], {"last": 1}, INSTALLATION)
+    assert going == ([slow] if is_removed else [])
+
+
 def test_a_backup_made_after_an_accident_replaces_none_of_the_same_week():
     made = [backup_of(f"{day:08}", at=day * 86400.0).stored for day in (1, 2, 5, 9)]
     assert to_remove(made, {"monthly": 1}, INSTALLATION) == made[:2]

@@ -82,6 +82,9 @@ def _covers(later: Stored, earlier: Stored) -> bool:
         return False
     if later.manifest.run < earlier.manifest.run:  # the clock of an agent may have been wrong
         return False
+    # Two instances can make a backup for all at the same time. Either may have read its data last.
+    if later.manifest.index != earlier.manifest.index and later.at < earlier.manifest.ended:
+        return False
     return set(later.manifest.data) >= set(earlier.manifest.data)
 
 
