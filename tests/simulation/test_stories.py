@@ -249,6 +249,17 @@ def test_a_finished_task_of_an_old_version_lays_no_blame_on_the_update_that_corr
     assert "way out: rollback" not in outcome.counts
 
 
+@pytest.mark.slow
+def test_a_duplicate_on_the_host_of_another_instance_hides_no_other_way_out():
+    update = "147.07:new_version:9273,159.60:update:9990"
+    faults = parsed(f"{update},165.43:clone:9249,178.99:pod_move:7002,233.00:set_back:5185")
+    outcome = run(903089, faults, service="mixed")
+    assert not outcome.violations
+    trace = "\n".join(outcome.trace)
+    assert "First move the instance that is in the way" in trace
+    assert "would break a placement rule" not in trace
+
+
 def test_the_advice_brings_a_correction_to_an_instance_that_is_leaving():
     outcome = run(901217, parsed("60.57:update_badly:5638,157.96:update:6777"), service="basic")
     assert not outcome.violations

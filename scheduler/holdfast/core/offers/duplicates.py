@@ -191,6 +191,7 @@ class DuplicateTracker:
             id=duplicate_id,
             pod=original.pod,
             host=Host.of(offer),
+            location=offer,
             recorded=original.host,
             role=offer.role,
             resource_ids=frozenset(),

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import NamedTuple, Protocol, Self
 
 from holdfast.core.placement.owner import SERVICE_LABEL
+from holdfast.core.records.index import AgentLocation
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.reservations import Reservation
 from holdfast.mesos.messages import Resource
@@ -68,6 +69,8 @@ class Duplicate:
     """The pod instance that has the reservation, or had it."""
     host: Host
     """The host that offers the duplicate."""
+    location: AgentLocation
+    """What placement constraints read of that host."""
     recorded: Host
     """The host that the scheduler's record names for the reservation."""
     role: str

@@ -31,6 +31,7 @@ from holdfast.core.backups.give_up import (
 )
 from holdfast.core.conditions.damaged_volumes import last_good_snapshot
 from holdfast.core.conditions.remedies.faults import FAILURES_THAT_DATA_MAY_CAUSE
+from holdfast.core.conditions.remedies.in_the_way import after_making_room, locations_of_type
 from holdfast.core.conditions.remedies.remedy import NO_DATA, Remedy, RemedyKind
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.ownership import was_never_adopted
@@ -216,20 +217,12 @@ class EarlierData:
         # Another instance may have come to that agent or zone in the meantime.
         constraints = self._view.service.pod(pod.type).placement
         other_instances = self._placements(pod.type).without(pod.name)
-        if refusal := first_refusal(constraints, reservation, other_instances):
-            first_step = f"First move the instance that is in the way of its placement ({refusal})"
-            yield Remedy(RemedyKind.BY_HAND, f"{first_step}. {remedy}", data_until=retired.at)
-        else:
-            yield remedy
+        yield after_making_room(remedy, first_refusal(constraints, reservation, other_instances))
 
     def _placements(self, pod_type: str) -> PeerLocations:
         """Return where the instances of the pod type are, for a check of placement constraints."""
         if pod_type not in self._placements_by_type:
-            pods = (pod for pod in self._view.pods.values() if pod.type == pod_type)
-            reservations = {
-                pod.name: pod.reservation for pod in pods if pod.reservation is not None
-            }
-            self._placements_by_type[pod_type] = PeerLocations(reservations)
+            self._placements_by_type[pod_type] = locations_of_type(self._view, pod_type)
         return self._placements_by_type[pod_type]
 
     def _revive_removed_instance(self, spec: PodSpec) -> Iterator[Remedy]:

@@ -18,11 +18,13 @@ from holdfast.core.conditions.crash_loop import failed_tasks
 from holdfast.core.conditions.missing_reports import running_since
 from holdfast.core.conditions.moves import why_ended_move_keeps_down
 from holdfast.core.conditions.remedies.faults import LastingFault
+from holdfast.core.conditions.remedies.in_the_way import after_making_room, locations_of_type
 from holdfast.core.conditions.remedies.remedy import Remedy, RemedyKind
 from holdfast.core.conditions.volume_space import growth_arguments
 from holdfast.core.evidence.volumes import VolumeShortage
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.volumes import AnyVolume, volumes_of
+from holdfast.core.placement.constraints import first_refusal
 from holdfast.core.records.external_writers import unreachable_writers, writer_hosts
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.moves import ENDED_MOVE_PHASES
@@ -30,6 +32,7 @@ from holdfast.core.records.pods import Pod
 from holdfast.core.records.unrecorded import OUTDATED_RECORDS_ADVICE
 from holdfast.core.replicated.supply import why_volumes_unusable
 from holdfast.core.view import View
+from holdfast.core.volumes.duplicate import Duplicate
 from holdfast.mesos.messages import TaskState
 from holdfast_executor.contract.stamp import MOVED_AWAY
 
@@ -80,7 +83,7 @@ def _for_lost_agent(view: View, pod: Pod) -> Iterator[Remedy]:
                 " or address,"
                 " or has its disk, start it on its volumes there"
             )
-            yield _use_duplicate(duplicate.id, text)
+            yield _use_duplicate(view, pod, duplicate, text)
 
 
 def _failover(view: View, pod: Pod) -> Iterator[Remedy]:
@@ -126,14 +129,18 @@ def _for_wrong_data(view: View, pod: Pod) -> Iterator[Remedy]:
     for duplicate in view.duplicates.values():
         may_be_original = duplicate.pod == pod.name and duplicate.may_be_the_original(view.pods)
         if may_be_original and duplicate.is_worth_trying:
-            yield _use_duplicate(
-                duplicate.id, f"Try the other copy, which {duplicate.host_label} has"
-            )
+            text = f"Try the other copy, which {duplicate.host_label} has"
+            yield _use_duplicate(view, pod, duplicate, text)
 
 
-def _use_duplicate(duplicate_id: str, text: str) -> Remedy:
-    arguments = ("volumes", "restore", duplicate_id)
-    return Remedy(RemedyKind.USE_DUPLICATE, text, arguments, confirm=duplicate_id)
+def _use_duplicate(view: View, pod: Pod, duplicate: Duplicate, text: str) -> Remedy:
+    arguments = ("volumes", "restore", duplicate.id)
+    remedy = Remedy(RemedyKind.USE_DUPLICATE, text, arguments, confirm=duplicate.id)
+    spec = next((spec for spec in view.service.pods if spec.type == pod.type), None)
+    if spec is None or pod.index >= spec.count:
+        return remedy  # No placement rule holds for an instance that is being removed.
+    peers = locations_of_type(view, pod.type).without(pod.name)
+    return after_making_room(remedy, first_refusal(spec.placement, duplicate.location, peers))
 
 
 def _for_faulty_disk(view: View, pod: Pod) -> Iterator[Remedy]:
